@@ -114,6 +114,11 @@ impl Layout {
         self.data_dir.join("node")
     }
 
+    /// Records the chaos faults that may be in force.
+    pub fn faults_dir(&self) -> PathBuf {
+        self.node_dir().join("faults")
+    }
+
     pub fn runtime_dir(&self) -> PathBuf {
         self.node_dir().join("runtime")
     }

@@ -110,6 +110,9 @@ enum Verb {
     At(sandbox::at::Args),
     /// Open a web page that shows the cluster and its past, with the rights of your kubeconfig.
     Console(balsa_console::Args),
+    /// Inject faults into the pods of a running cluster, and judge what happens.
+    #[command(subcommand)]
+    Chaos(balsa_experiments::commands::Command),
     /// Run a private control plane for tests, without root and without a node.
     Sandbox(sandbox::Args),
     /// Run a member of the etcd-compatible store, with etcd's flags.
@@ -147,6 +150,12 @@ enum Verb {
 }
 
 fn main() -> ExitCode {
+    if let [_, verb, job] = &Vec::from_iter(std::env::args_os())[..]
+        && verb == balsa_experiments::node::HOLDER_SUBCOMMAND
+    {
+        return balsa_faults::holder::run(job.as_ref())
+            .map_or_else(|error| fail(&error), |()| ExitCode::SUCCESS);
+    }
     if alias::is_called(alias::ETCDCTL) {
         return balsactl::main_with(|value| balsa_schema::protobuf::to_value(value).ok());
     }
@@ -246,6 +255,7 @@ async fn run(verb: Verb) -> Result<ExitCode> {
         }
         Verb::Sandbox(args) => return sandbox::run(args).await,
         Verb::At(args) => return sandbox::at::run(args).await,
+        Verb::Chaos(command) => return Ok(balsa_experiments::commands::run(command).await),
         Verb::Console(args) => balsa_console::run(args).await,
         Verb::History(command) => balsa_history::run(command).await,
         Verb::Status(args) => status::run(&args).await,

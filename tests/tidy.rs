@@ -39,7 +39,9 @@ ingress: base client machinery
 nodeagent: base client machinery network wire
 history: base machinery
 console: base history machinery
-balsa: console history base client machinery wire store balsactl apiserver schema controllers scheduler ingress network nodeagent
+faults:
+experiments: base chaos-engine client faults history machinery wire
+balsa: experiments faults console history base client machinery wire store balsactl apiserver schema controllers scheduler ingress network nodeagent
 chaos-engine: base
 lab: base chaos-engine client wire
 suites: base lab machinery

@@ -39,6 +39,7 @@ pub struct ClusterSettings {
     pub applies_manifests: bool,
     pub local_storage: bool,
     pub exposes_metrics: bool,
+    pub has_chaos: bool,
     /// The address that floats between the control planes, with the port of their apiservers.
     pub control_plane_vip: Option<SocketAddrV4>,
 }
@@ -66,6 +67,7 @@ impl Default for ClusterSettings {
             applies_manifests: true,
             local_storage: true,
             exposes_metrics: false,
+            has_chaos: false,
             control_plane_vip: None,
         }
     }

@@ -9,6 +9,8 @@ use crate::layout::Layout;
 /// Every apiserver has this name and no other machine gets it, so it proves an apiserver at any address.
 pub const APISERVER_NAME: &str = "kubernetes";
 pub const CLOUD_COMPONENT: &str = "cloud-controller-manager";
+/// The stem of the chaos controller's certificate. It has all rights, since an expectation can name any resource.
+pub const CHAOS: &str = "chaos";
 /// The stem of the ingress controller's certificate. Earlier releases neither have nor issue it, so it may be missing
 /// until the control plane starts and signs it.
 pub const INGRESS: &str = "ingress";
@@ -99,6 +101,9 @@ pub fn of(identity: &Identity, place: &Place, cluster: &ClusterSettings) -> Vec<
         leaves.extend(control_plane(apiserver_options(name, place, cluster).serving_names()));
         let cloud = component(CLOUD_COMPONENT, client("system:cloud-controller-manager", None));
         leaves.extend(cluster.has_cloud.then_some(cloud));
+        leaves.extend(
+            cluster.has_chaos.then(|| component(CHAOS, client("balsa:chaos", Some("system:masters")))),
+        );
     }
     leaves
 }

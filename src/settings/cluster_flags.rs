@@ -91,6 +91,10 @@ pub struct ClusterFlags {
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     expose_metrics: Option<bool>,
 
+    /// Run chaos experiments in the namespaces that have the label chaos.balsa.local/allow=true.
+    #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    enable_chaos: Option<bool>,
+
     /// After a restore on a new machine: the original cluster has stopped, so use its floating addresses and backup destination.
     #[arg(long)]
     take_over: bool,
@@ -146,6 +150,7 @@ impl ClusterFlags {
         cluster.applies_manifests = self.apply_manifests.unwrap_or(cluster.applies_manifests);
         cluster.local_storage = self.local_storage.unwrap_or(cluster.local_storage);
         cluster.exposes_metrics = self.expose_metrics.unwrap_or(cluster.exposes_metrics);
+        cluster.has_chaos = self.enable_chaos.unwrap_or(cluster.has_chaos);
         self.apply_etcd_servers(state)?;
         vip::apply(self.control_plane_vip, state)?;
         self.apply_etcd_files(state)

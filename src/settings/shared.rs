@@ -21,6 +21,7 @@ pub const FIELDS: &[(&str, &str)] = &[
     ("certificate-lifetime", "certificate_lifetime"),
     ("control-plane-endpoint", "control_plane_endpoint"),
     ("control-plane-vip", "control_plane_vip"),
+    ("enable-chaos", "has_chaos"),
     ("expose-metrics", "exposes_metrics"),
     ("feature-gates", "feature_gates"),
     ("ingress", "ingress"),

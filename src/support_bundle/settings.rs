@@ -15,7 +15,7 @@ const MACHINE_FIELDS: &str = "identity place is_open is_voter is_removed restore
     view/store_endpoints cluster/id cluster/epoch cluster/pod_range cluster/service_range cluster/domain \
     cluster/control_plane_endpoint cluster/control_plane_vip cluster/tls_sans cluster/certificate_lifetime cluster/etcd_servers cluster/feature_gates \
     cluster/runtime_config cluster/load_balancer_ranges cluster/pod_network cluster/ingress cluster/local_storage \
-    cluster/exposes_metrics cluster/metrics_api cluster/applies_manifests";
+    cluster/has_chaos cluster/exposes_metrics cluster/metrics_api cluster/applies_manifests";
 
 pub fn collect(layout: &Layout, config_file: &Path) -> [Entry; 2] {
     let machine = read_json(&layout.machine_file()).map(|state| only(&state, MACHINE_FIELDS));

@@ -9,6 +9,7 @@
 )]
 
 mod await_address;
+mod chaos;
 mod cluster_dns;
 pub mod config;
 pub mod flags;

@@ -9,6 +9,7 @@ mod backup;
 mod binary;
 mod built_ins;
 mod certs;
+mod chaos;
 mod dual_stack;
 mod external_etcd;
 mod growth;

@@ -177,9 +177,13 @@ impl Machine {
 
     /// A command that will run on this machine. It is killed if it takes longer than [`PATIENCE`].
     pub fn command(&self, program: impl AsRef<OsStr>) -> Result<Command> {
+        self.command_within(PATIENCE, program)
+    }
+
+    pub fn command_within(&self, limit: std::time::Duration, program: impl AsRef<OsStr>) -> Result<Command> {
         let state = self.state();
         let mut command = state.machine.command("timeout")?;
-        command.args(["--verbose", "--signal=KILL", &PATIENCE.as_secs().to_string()]).arg(program);
+        command.args(["--verbose", "--signal=KILL", &limit.as_secs().to_string()]).arg(program);
         command.env("HOME", &self.folder);
         Ok(command)
     }

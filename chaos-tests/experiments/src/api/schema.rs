@@ -1,0 +1,246 @@
+//! The CustomResourceDefinitions. They refuse unknown fields and feed `kubectl explain`; values are checked when a run starts.
+
+use balsa_machinery::chaos::GROUP;
+use serde_json::{Map, Value, json};
+
+use super::NAMES;
+use crate::limits::{EXPECTATIONS, FAULTS, PODS_PER_FAULT};
+
+type Field = (&'static str, Value);
+
+const TEXT_CHARS: usize = 4096;
+
+pub fn definitions() -> [Value; 3] {
+    let stop = ("stop", flag("Ends the run and undoes its faults."));
+    let schedule = [
+        ("schedule", text("A cron line, as in a CronJob.")),
+        ("timeZone", text("Default: UTC.")),
+        ("suspend", flag("Starts no further runs.")),
+        ("historyLimit", number("How many finished experiments to keep. Default: 5.", 1, 100)),
+        ("experiment", object("The spec of each experiment.", &[&experiment()])),
+    ];
+    let order = open(
+        "One fault or probe in one pod. Only the chaos controller writes it.",
+        &[("nodeName", text("The pod's node."))],
+    );
+    let mut strike = definition(
+        NAMES[2],
+        order,
+        &[("Pod", ".spec.pod"), ("Node", ".spec.nodeName"), ("Phase", ".status.phase")],
+    );
+    strike["spec"]["versions"][0]["selectableFields"] = json!([{ "jsonPath": ".spec.nodeName" }]);
+    let message = ("Message", ".status.message");
+    [
+        definition(
+            NAMES[0],
+            object("Faults, and what must hold meanwhile. It runs once.", &[&experiment(), &[stop]]),
+            &[("Phase", ".status.phase"), ("Verdict", ".status.verdict"), message],
+        ),
+        definition(
+            NAMES[1],
+            object("Repeats an experiment.", &[&schedule]),
+            &[
+                ("Schedule", ".spec.schedule"),
+                ("Suspend", ".spec.suspend"),
+                ("Last", ".status.lastTime"),
+                message,
+            ],
+        ),
+        strike,
+    ]
+}
+
+fn experiment() -> [Field; 5] {
+    [
+        ("faults", list(fault(), FAULTS)),
+        ("expect", list(expectation(), EXPECTATIONS)),
+        (
+            "abortWhen",
+            object(
+                "Ends the run early, as VIOLATED.",
+                &[&[("longestGap", text("An expectation has failed for longer than this."))]],
+            ),
+        ),
+        ("settle", amount("How long expectations are checked after the last fault. Default: 5s.")),
+        ("seed", number("Repeats the choice of pods. Default: random.", 0, u32::MAX)),
+    ]
+}
+
+fn fault() -> Value {
+    let pods = [
+        ("pods", labels("The labels of the pods to strike. {} means all.")),
+        ("selector", text("A label selector, as for kubectl -l.")),
+        ("names", texts("The names of the pods to strike.")),
+        ("count", number("Strike this many of the selected pods. Default: all.", 1, u32::MAX)),
+        ("share", text("Strike this share of the selected pods, rounded up, such as 50%.")),
+    ];
+    let containers = [("containers", texts("Default: all for kill and pause, and otherwise the first."))];
+    let peers = [
+        ("from", labels("The labels of the pods at the other end. Default: all traffic.")),
+        ("to", labels("Another name for from.")),
+        ("addresses", texts("IP addresses or CIDRs at the other end.")),
+        (
+            "shape",
+            json!({ "type": "string", "enum": ["full", "one_way", "deaf"],
+            "description": "Strikes both directions, outgoing packets, or incoming ones. Default: full for a partition, and otherwise one_way." }),
+        ),
+    ];
+    let cpu = [
+        ("workers", number("Threads. Default: 1.", 1, u32::MAX)),
+        ("load", text("Each thread's share of a core. Default: 100%.")),
+    ];
+    let delay = [
+        ("latency", text("Such as 200ms.")),
+        ("jitter", amount("Each packet's delay varies by up to this.")),
+    ];
+    let fields = [
+        ("at", amount("The time since the start. Default: 0s.")),
+        ("for", text("How long the fault lasts.")),
+        ("kill", object("Sends SIGKILL to containers.", &[&pods, &containers])),
+        ("delete", object("Deletes pods.", &[&pods, &[("gracePeriod", amount("Default: 0s."))]])),
+        ("pause", object("Freezes containers.", &[&pods, &containers])),
+        ("partition", object("Drops all packets.", &[&pods, &peers])),
+        (
+            "loss",
+            object(
+                "Drops some packets.",
+                &[&pods, &peers, &[("packets", text("The share to drop, such as 20%."))]],
+            ),
+        ),
+        ("delay", object("Delays packets.", &[&pods, &peers, &delay])),
+        (
+            "bandwidth",
+            object(
+                "Limits the rate of packets.",
+                &[&pods, &peers, &[("rate", text("Such as 1Mbit/s or 100kB/s."))]],
+            ),
+        ),
+        (
+            "dnsFailure",
+            object(
+                "Answers DNS queries with SERVFAIL.",
+                &[&pods, &[("domains", texts("Full names, which may end in *. Default: all."))]],
+            ),
+        ),
+        ("cpu", object("Uses CPU in a container.", &[&pods, &containers, &cpu])),
+        (
+            "memory",
+            object(
+                "Uses memory in a container.",
+                &[&pods, &containers, &[("size", amount("Such as 256Mi."))]],
+            ),
+        ),
+        (
+            "fullVolume",
+            object(
+                "Fills a volume that has its own file system.",
+                &[&pods, &containers, &[("path", text("The volume's mountPath."))]],
+            ),
+        ),
+    ];
+    object("Each entry has one type of fault.", &[&fields])
+}
+
+fn expectation() -> Value {
+    let probe = [
+        ("from", labels("The labels of the pod that probes. A pod that no fault selects is preferred.")),
+        ("every", text("Default: 1s.")),
+        ("timeout", text("A slower probe has failed. Default: 1s.")),
+    ];
+    let limits = [
+        ("succeeds", text("The share that must succeed. Default: 100%, unless longestGap is given.")),
+        ("longestGap", text("How long it may fail without a break.")),
+    ];
+    let http = [
+        ("url", text("Certificates are not verified, and redirects are not followed.")),
+        ("status", number("Default: any from 200 to 399.", 100, 599)),
+        ("contains", text("Text that the body must have.")),
+    ];
+    let command =
+        [("run", texts("The program and its arguments.")), ("container", text("Default: the first."))];
+    let prometheus = [
+        ("url", text("Such as http://prometheus.monitoring:9090.")),
+        ("query", text("Such as sum(up) >= 2.")),
+    ];
+    let condition = [
+        ("resource", text("The plural with its group, such as deployments.apps.")),
+        ("name", text("An object of this namespace.")),
+        ("type", text("Such as Available.")),
+        ("status", text("Default: True.")),
+    ];
+    let recovers = [
+        ("workload", text("Such as statefulset/db.")),
+        ("within", text("The time since the end of the last fault.")),
+    ];
+    let fields = [
+        ("http", object("A GET succeeds.", &[&http, &probe, &limits])),
+        ("tcp", object("A connection opens.", &[&[("address", text("HOST:PORT."))], &probe, &limits])),
+        ("dns", object("A name has an address.", &[&[("name", text("Such as db."))], &probe, &limits])),
+        ("command", object("A command exits with 0.", &[&command, &probe, &limits])),
+        ("prometheus", object("A query returns at least one series.", &[&prometheus, &probe, &limits])),
+        ("condition", object("An object has a condition.", &[&condition, &limits])),
+        ("recovers", object("All pods of a workload are ready again.", &[&recovers])),
+    ];
+    object("Each entry has one type of expectation.", &[&fields])
+}
+
+fn definition((kind, plural): (&str, &str), spec: Value, columns: &[(&str, &str)]) -> Value {
+    let about = spec["description"].as_str().unwrap_or_default().to_owned();
+    let mut schema = object(&about, &[&[("spec", spec), ("status", open("Progress and results.", &[]))]]);
+    schema["required"] = json!(["spec"]);
+    let age = json!({ "name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp" });
+    let columns = columns
+        .iter()
+        .map(|(name, path)| json!({ "name": name, "type": "string", "jsonPath": path }))
+        .chain([age]);
+    let version = json!({
+        "name": "v1", "served": true, "storage": true, "subresources": { "status": {} },
+        "schema": { "openAPIV3Schema": schema }, "additionalPrinterColumns": Vec::from_iter(columns),
+    });
+    json!({
+        "metadata": { "name": format!("{plural}.{GROUP}") },
+        "spec": { "group": GROUP, "scope": "Namespaced", "names": { "kind": kind, "plural": plural, "categories": ["chaos"] }, "versions": [version] },
+    })
+}
+
+fn object(about: &str, fields: &[&[Field]]) -> Value {
+    let properties =
+        Map::from_iter(fields.concat().into_iter().map(|(name, schema)| (name.to_owned(), schema)));
+    json!({ "type": "object", "description": about, "properties": properties })
+}
+
+fn open(about: &str, fields: &[Field]) -> Value {
+    let mut schema = object(about, &[fields]);
+    schema["x-kubernetes-preserve-unknown-fields"] = true.into();
+    schema
+}
+
+fn list(mut item: Value, most: usize) -> Value {
+    let about = item.as_object_mut().and_then(|item| item.remove("description"));
+    json!({ "type": "array", "description": about, "maxItems": most, "items": item })
+}
+
+fn text(about: &str) -> Value {
+    json!({ "type": "string", "description": about, "maxLength": TEXT_CHARS })
+}
+
+fn texts(about: &str) -> Value {
+    list(text(about), PODS_PER_FAULT)
+}
+
+/// It may also be a plain number, such as 0.
+fn amount(about: &str) -> Value {
+    json!({ "x-kubernetes-int-or-string": true, "description": about, "maxLength": TEXT_CHARS })
+}
+
+fn labels(about: &str) -> Value {
+    json!({ "type": "object", "description": about, "additionalProperties": { "type": "string" } })
+}
+
+fn number(about: &str, least: u32, most: u32) -> Value {
+    json!({ "type": "integer", "description": about, "minimum": least, "maximum": most })
+}
+
+fn flag(about: &str) -> Value {
+    json!({ "type": "boolean", "description": about })
+}

@@ -1,0 +1,24 @@
+//! Injects a fault into a network namespace or a cgroup, counts what it strikes, and undoes it. It knows nothing of Kubernetes.
+//!
+//! A [`Job`] is written to disk, and a process of its own then holds the fault ([`holder`]). All calls block.
+//!
+//! | what dies | what ends the fault |
+//! |---|---|
+//! | nothing | the holder, at the deadline on the monotonic clock |
+//! | the holder's parent | the holder, at once |
+//! | the holder | the parent, with [`holder::recover`] |
+//! | both | the kernel, except for a pause; the next [`holder::recover`] ends that and removes the idle rules |
+
+mod cgroup;
+mod dns;
+mod fill;
+pub mod holder;
+mod job;
+pub mod namespace;
+mod network;
+mod pause;
+mod pressure;
+mod queue;
+mod rules;
+
+pub use job::{Action, Effect, Evidence, Job, Process, Traffic};
