@@ -2,6 +2,7 @@
 
 use anyhow::Result;
 
+use crate::dual_stack::machine;
 use crate::harness::{self, Machine, Site, says, stdout_of, until};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
@@ -71,8 +72,9 @@ fn chaos_is_off_until_it_is_enabled() -> Result<()> {
 }
 
 fn cluster(site: &Site) -> Result<(Machine, Machine)> {
-    let m1 = site.up("m1", "--enable-chaos")?;
-    let w1 = site.join("w1", &m1, "")?;
+    let (m1, w1) = (machine(site, "m1", 1)?, machine(site, "w1", 2)?);
+    m1.start("up --enable-chaos --cluster-cidr 10.244.0.0/16,fd00:10:244::/56")?;
+    w1.start(&m1.join_line("")?)?;
     script(&m1, "setup").map(|()| (m1, w1))
 }
 

@@ -63,7 +63,7 @@ fn ipv6_only() -> Result<()> {
     })
 }
 
-fn machine(site: &Site, name: &str, number: u8) -> Result<Machine> {
+pub fn machine(site: &Site, name: &str, number: u8) -> Result<Machine> {
     let machine = site.machine(name)?;
     machine.sh(&format!("ip address add fd00:1::{number}/64 dev eth0 nodad"))?;
     Ok(machine)

@@ -58,7 +58,8 @@ impl Field {
     /// Faults with the same time and selection choose the same pods.
     pub fn aim(&self, fault: &Fault, seed: u32) -> Result<Aimed<'_>> {
         let (targets, mut victims) = (&fault.targets, self.selected(&fault.targets));
-        victims.shuffle(&mut StdRng::seed_from_u64((fault.at.as_millis() as u64) << 32 | u64::from(seed)));
+        let mut random = StdRng::seed_from_u64((fault.at.as_millis() as u64) << 32 | u64::from(seed));
+        victims.shuffle(&mut random);
         let of_share = targets.share.map(|share| share.of(victims.len() as u64) as usize);
         victims.truncate(of_share.or(targets.count.map(usize::from)).unwrap_or(usize::MAX));
         victims.sort_by_key(|pod| &pod.name);
@@ -68,10 +69,14 @@ impl Field {
             (None, _) => Vec::new(),
             (Some(Task::Hold(Action::Network { traffic, effect })), Some(labels)) => {
                 let mut peers = self.labelled(labels);
+                ensure!(victims.len() <= PODS_PER_FAULT, "it selects more than {PODS_PER_FAULT} pods");
                 ensure!(!peers.is_empty(), "at the other end, {NONE_FITS}");
                 if peers.iter().any(|peer| !victims.contains(peer)) {
                     peers.retain(|peer| !victims.contains(peer));
                 }
+                peers.shuffle(&mut random);
+                peers.truncate(targets.peer_count.map_or(usize::MAX, usize::from));
+                peers.sort_by_key(|pod| &pod.name);
                 what += &format!(" {} {}", if traffic.incoming { "from" } else { "to" }, names(&peers));
                 self.between([&victims, &peers], traffic, effect)
             }

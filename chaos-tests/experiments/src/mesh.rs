@@ -156,13 +156,17 @@ impl Source {
             Some("both") => "full",
             Some(_) => bail!("spec.direction must be to, from or both"),
         };
-        ensure!(
-            self.text("/target/mode").is_none_or(|mode| mode == "all"),
-            "spec.target.mode: only `all` is supported"
-        );
+        let count: Option<u32> = match self.text("/target/mode").as_deref() {
+            None | Some("all") => None,
+            Some("one") => Some(1),
+            Some("fixed") => {
+                Some(self.text("/target/value").unwrap_or_default().parse().context("spec.target.value")?)
+            }
+            Some(_) => bail!("spec.target.mode: only one, all and fixed are supported"),
+        };
         let from = self.spec["target"].is_object().then(|| self.labels("/target/selector"));
         let addresses = Some(self.take("/externalTargets")).filter(|given| !is_idle(given));
-        let peers = json!({ "shape": shape, "from": from, "addresses": addresses });
+        let peers = json!({ "shape": shape, "from": from, "peerCount": count, "addresses": addresses });
         let mut verbs = Vec::new();
         for verb in ["partition", "delay", "loss", "bandwidth"] {
             let fields = match verb {
@@ -249,8 +253,8 @@ mod tests {
         [{kill: {names: [p], share: 50%, containers: [c]}}]
         NetworkChaos action: netem, mode: all, duration: 1s, selector: {}, loss: {loss: '25'}, delay: {latency: 1ms, correlation: '100', jitter: 0ms}
         [{for: 1s, delay: {pods: {}, shape: one_way, latency: 1ms, jitter: 0ms}}, {for: 1s, loss: {pods: {}, shape: one_way, packets: 25%}}]
-        NetworkChaos action: partition, direction: both, mode: all, duration: 1s, selector: {}, target: {mode: all, selector: {labelSelectors: {a: b}}}
-        [{for: 1s, partition: {pods: {}, shape: full, from: {a: b}}}]
+        NetworkChaos action: partition, direction: both, mode: all, duration: 1s, selector: {}, target: {mode: one, selector: {labelSelectors: {a: b}}}
+        [{for: 1s, partition: {pods: {}, shape: full, from: {a: b}, peerCount: 1}}]
         NetworkChaos action: bandwidth, mode: all, duration: 1s, selector: {}, bandwidth: {rate: 1mbps, limit: 1, buffer: 1}
         [{for: 1s, bandwidth: {pods: {}, shape: one_way, rate: 1mB/s}}]
         StressChaos mode: all, duration: 1s, selector: {}, stressors: {cpu: {workers: 2, load: 50}, memory: {workers: 4, size: 256MB}}

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Load can only lengthen a round trip, so the shortest one is compared.
-shortest() { inside "$1" "ping -qc 20 -i 0.05 $(<web)" | sed -n 's/.* = \([0-9]*\).*/\1/p'; }
+shortest() { inside "$1" "ping -qc 20 -i 0.05 $(<"${2:-web}")" | sed -n 's/.* = \([0-9]*\).*/\1/p'; }
 # Three points are five standard deviations.
 lost() { inside "$1" "ping -qc 5000 -i 0.001 -W 1 $(<"$2")" | sed -n 's/.* \([0-9]*\)% packet loss/\1/p'; }
 reaches() { inside "$1" "ping -c 1 -W 2 $(<"$2")"; }
@@ -8,6 +8,7 @@ echoes() { inside "$1" 'cat /proc/net/snmp' | awk '/^Icmp: [0-9]/ { print $10 }'
 
 begin '{for: 1h, delay: {pods: {app: web}, latency: 200ms}}'
 between 200 220 "$(shortest client)"
+between 200 220 "$(shortest client web6)"
 end 'delay web: [0-9]+ packets delayed'
 
 # Faults add up, and each keeps to its peers.
@@ -24,6 +25,7 @@ done
 
 begin '{for: 1h, partition: {names: [web], from: {app: client}}}'
 refuses '' reaches web client
+refuses '' reaches client web6
 exits 143 '' fetch
 says '' reaches other web
 end 'partition web from client: [0-9]+ packets dropped'

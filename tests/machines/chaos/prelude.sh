@@ -24,7 +24,7 @@ holders() { pgrep -x balsa-fault -P "$(</var/lib/balsa/balsa.pid)"; }
 
 # Prints the rules, cgroups, processes and files that a fault in the pod "web" could leave.
 traces() {
-  nsenter --net="$(<netns)" sh -c 'nft list tables | grep -v mangle; iptables -t mangle -S; cat /proc/net/netfilter/nfnetlink_queue'
+  nsenter --net="$(<netns)" sh -c 'nft list tables | grep -v mangle; iptables -t mangle -S; ip6tables -t mangle -S; cat /proc/net/netfilter/nfnetlink_queue'
   find /sys/fs/cgroup -path "*$(<uid)*" \( -name freezer.state -o -name cgroup.events \) -exec cat {} + 2>/dev/null | sort
   find /var/lib/balsa/node/faults -type f 2>/dev/null || true
   pgrep -x -r D,R,S,T balsa-fault || true

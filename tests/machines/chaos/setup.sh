@@ -24,6 +24,7 @@ eventually 0 '' kubectl get chaos
 
 kubectl get pod web -o 'jsonpath={.metadata.uid}' >uid
 kubectl get pod web -o 'jsonpath={.status.podIP}' >web
+kubectl get pod web -o 'jsonpath={.status.podIPs[1].ip}' >web6
 kubectl get pod client -o 'jsonpath={.status.podIP}' >client
 own=$(inside web 'stat -Lc %i /proc/self/ns/net')
 stat -c '%i %n' /run/netns/* | sed -n "s/^$own //p" >netns

@@ -26,6 +26,7 @@ spec: {action: pod-kill, mode: one, selector: {namespaces: [default], labelSelec
 END
 kubectl apply -f "$ROOT/examples/hello.yaml"
 kubectl rollout status deployment/hello
+says 'partition web from hello-[a-z0-9-]+$' run '{for: 1s, partition: {names: [web], from: {app: hello}, peerCount: 1}}' '' --dry-run
 says 'delete (hello-[a-z0-9-]+)' balsa chaos run mesh.yaml --seed 7 --dry-run
 victim=${BASH_REMATCH[1]}
 says "delete $victim: 1 pods deleted" balsa chaos run mesh.yaml --seed 7

@@ -11,7 +11,8 @@ use crate::history::History;
 use crate::history::series::Series;
 
 const LEGEND: &str = "<p><span class=key style='background:#4a83d4'></span>slowest success\
-<span class=key style='background:#e0a100'></span>failures<span class=key style='background:#e5484d'></span>fault</p>";
+<span class=key style='background:#2f9e5f'></span>holds\
+<span class=key style='background:#e0a100'></span>fails<span class=key style='background:#e5484d'></span>fault</p>";
 
 pub struct Probes<'a> {
     /// The Unix time from which the history's times count.
@@ -29,11 +30,18 @@ pub fn write(
     let us = |unix_ms: u64| unix_ms.saturating_sub(probes.origin_ms).saturating_mul(1000);
     let ends = probes.named.iter().map(|(_, series)| us(series.last_ms));
     let scale = Scale { end_us: ends.fold(Scale::of(history).end_us, u64::max) };
-    let mut drawings = String::new();
+    let mut drawings = LEGEND.to_owned();
     for (name, series) in &probes.named {
+        let has_latency = series.slowest_us.iter().any(|slowest| *slowest > 0);
+        let grid = if has_latency { plot::latency_grid(history, &scale) } else { scale.open(20.0, history) };
+        let (x, end) = (scale.x(us(series.first_ms)), scale.x(us(series.last_ms)));
         push(
             &mut drawings,
-            format_args!("<h2>{}</h2>{LEGEND}{}", escape(name), plot::latency_grid(history, &scale)),
+            format_args!(
+                "<h2>{}</h2>{grid}<rect class=write x={x:.1} y=5 width={:.1} height=4 />",
+                escape(name),
+                end - x
+            ),
         );
         for gap in &series.gaps {
             let (x, error) = (scale.x(us(gap.from_ms)), escape(&gap.error));

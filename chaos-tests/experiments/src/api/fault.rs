@@ -40,6 +40,8 @@ pub struct Targets {
     /// The pods at the other end of a network fault.
     #[serde(alias = "to")]
     pub from: Option<Labels>,
+    #[serde(rename = "peerCount")]
+    pub peer_count: Option<NonZeroUsize>,
 }
 
 /// The fields of all verbs. The schema says which verb has which.
@@ -90,6 +92,7 @@ impl Fault {
             "give `pods`, `selector` or `names`; `pods: {{}}` means all"
         );
         ensure!(targets.count.is_none() || targets.share.is_none(), "give either `count` or `share`");
+        ensure!(targets.peer_count.is_none() || targets.from.is_some(), "`peerCount` needs `from` or `to`");
         Selector::parse(targets.selector.as_deref().unwrap_or_default())?;
         let task = match verb {
             "delete" => None,

@@ -58,7 +58,7 @@ fn experiment() -> [Field; 5] {
             "abortWhen",
             object(
                 "Ends the run early, as VIOLATED.",
-                &[&[("longestGap", text("An expectation has failed for longer than this."))]],
+                &[&[("longestGap", amount("An expectation has failed for longer than this."))]],
             ),
         ),
         ("settle", amount("How long expectations are checked after the last fault. Default: 5s.")),
@@ -72,12 +72,13 @@ fn fault() -> Value {
         ("selector", text("A label selector, as for kubectl -l.")),
         ("names", texts("The names of the pods to strike.")),
         ("count", number("Strike this many of the selected pods. Default: all.", 1, u32::MAX)),
-        ("share", text("Strike this share of the selected pods, rounded up, such as 50%.")),
+        ("share", amount("Strike this share of the selected pods, rounded up, such as 50%.")),
     ];
     let containers = [("containers", texts("Default: all for kill and pause, and otherwise the first."))];
     let peers = [
         ("from", labels("The labels of the pods at the other end. Default: all traffic.")),
         ("to", labels("Another name for from.")),
+        ("peerCount", number("Choose this many of those pods. Default: all.", 1, u32::MAX)),
         ("addresses", texts("IP addresses or CIDRs at the other end.")),
         (
             "shape",
@@ -87,15 +88,15 @@ fn fault() -> Value {
     ];
     let cpu = [
         ("workers", number("Threads. Default: 1.", 1, u32::MAX)),
-        ("load", text("Each thread's share of a core. Default: 100%.")),
+        ("load", amount("Each thread's share of a core. Default: 100%.")),
     ];
     let delay = [
-        ("latency", text("Such as 200ms.")),
+        ("latency", amount("Such as 200ms.")),
         ("jitter", amount("Each packet's delay varies by up to this.")),
     ];
     let fields = [
         ("at", amount("The time since the start. Default: 0s.")),
-        ("for", text("How long the fault lasts.")),
+        ("for", amount("How long the fault lasts.")),
         ("kill", object("Sends SIGKILL to containers.", &[&pods, &containers])),
         ("delete", object("Deletes pods.", &[&pods, &[("gracePeriod", amount("Default: 0s."))]])),
         ("pause", object("Freezes containers.", &[&pods, &containers])),
@@ -104,7 +105,7 @@ fn fault() -> Value {
             "loss",
             object(
                 "Drops some packets.",
-                &[&pods, &peers, &[("packets", text("The share to drop, such as 20%."))]],
+                &[&pods, &peers, &[("packets", amount("The share to drop, such as 20%."))]],
             ),
         ),
         ("delay", object("Delays packets.", &[&pods, &peers, &delay])),
@@ -112,7 +113,7 @@ fn fault() -> Value {
             "bandwidth",
             object(
                 "Limits the rate of packets.",
-                &[&pods, &peers, &[("rate", text("Such as 1Mbit/s or 100kB/s."))]],
+                &[&pods, &peers, &[("rate", amount("Such as 1Mbit/s or 100kB/s."))]],
             ),
         ),
         (
@@ -144,12 +145,12 @@ fn fault() -> Value {
 fn expectation() -> Value {
     let probe = [
         ("from", labels("The labels of the pod that probes. A pod that no fault selects is preferred.")),
-        ("every", text("Default: 1s.")),
-        ("timeout", text("A slower probe has failed. Default: 1s.")),
+        ("every", amount("Default: 1s.")),
+        ("timeout", amount("A slower probe has failed. Default: 1s.")),
     ];
     let limits = [
-        ("succeeds", text("The share that must succeed. Default: 100%, unless longestGap is given.")),
-        ("longestGap", text("How long it may fail without a break.")),
+        ("succeeds", amount("The share that must succeed. Default: 100%, unless longestGap is given.")),
+        ("longestGap", amount("How long it may fail without a break.")),
     ];
     let http = [
         ("url", text("Certificates are not verified, and redirects are not followed.")),
@@ -170,7 +171,7 @@ fn expectation() -> Value {
     ];
     let recovers = [
         ("workload", text("Such as statefulset/db.")),
-        ("within", text("The time since the end of the last fault.")),
+        ("within", amount("The time since the end of the last fault.")),
     ];
     let fields = [
         ("http", object("A GET succeeds.", &[&http, &probe, &limits])),
@@ -228,7 +229,7 @@ fn texts(about: &str) -> Value {
     list(text(about), PODS_PER_FAULT)
 }
 
-/// It may also be a plain number, such as 0.
+/// It takes a plain number too, so that the parser can say which unit is missing.
 fn amount(about: &str) -> Value {
     json!({ "x-kubernetes-int-or-string": true, "description": about, "maxLength": TEXT_CHARS })
 }
