@@ -29,7 +29,7 @@ store: base wire
 balsactl: base store wire
 schema: base machinery
 kinds: base cel machinery schema
-apiserver: base client machinery cel kinds schema wire
+apiserver: base faults client machinery cel kinds schema wire
 controller-runtime: base client machinery
 controller-testing: base client machinery controller-runtime wire
 scheduler: base client machinery cel controller-runtime

@@ -18,6 +18,7 @@ mod backends;
 pub mod body;
 pub mod bootstrap;
 pub mod cache;
+mod client_faults;
 mod compat;
 pub mod config;
 mod config_error;

@@ -4,6 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::future::Future;
 use std::time::Duration;
 
+use balsa_faults::client::Tap;
 use balsa_wire::archive::Origin;
 use http::HeaderValue;
 use prost::Message;
@@ -26,6 +27,8 @@ struct Serving {
     audit_id: RefCell<Option<HeaderValue>>,
     /// The encoded origin of the request's writes.
     origin: RefCell<Option<Vec<u8>>>,
+    /// The request's verb, and the chaos faults that may strike it.
+    tap: RefCell<Option<Box<(String, Tap)>>>,
 }
 
 tokio::task_local! {
@@ -110,4 +113,21 @@ pub(crate) fn set_origin(origin: Origin) {
 pub(crate) fn encoded_origin() -> Vec<u8> {
     let origin = SERVING.try_with(|serving| serving.origin.borrow().clone()).ok().flatten();
     origin.unwrap_or_else(|| Origin { user: User::apiserver().name, ..Origin::default() }.encode_to_vec())
+}
+
+pub(crate) fn set_tap(verb: &str, tap: Tap) {
+    let _ = SERVING.try_with(|serving| serving.tap.replace(Some(Box::new((verb.to_owned(), tap)))));
+}
+
+/// Returns `None` unless the request has one of these verbs.
+pub(crate) fn tap(verbs: &[&str]) -> Option<Tap> {
+    let tap = SERVING.try_with(|serving| {
+        serving
+            .tap
+            .borrow()
+            .as_deref()
+            .filter(|(verb, _)| verbs.contains(&verb.as_str()))
+            .map(|(_, tap)| tap.clone())
+    });
+    tap.ok().flatten()
 }

@@ -20,6 +20,7 @@ use balsa_apiserver::http::body::{self, Answer};
 use balsa_apiserver::http::extension::{Call, Extension};
 use balsa_apiserver::request::User;
 use balsa_client::{Client, ClientConfig};
+use balsa_faults::client::ClientFaults;
 use balsa_schema::error::ApiError;
 use futures::future::BoxFuture;
 use serde::Serialize;
@@ -43,6 +44,7 @@ pub struct Service {
     settings: Arc<Settings>,
     /// Goes through this machine's apiserver, with all rights.
     pub records: Records,
+    pub client_faults: Option<ClientFaults>,
     roster: watch::Sender<Roster>,
     check_settings: CheckSettings,
 }
@@ -51,7 +53,14 @@ impl Service {
     pub fn new(settings: Arc<Settings>, check_settings: CheckSettings) -> anyhow::Result<Arc<Self>> {
         let config = ClientConfig::from_kubeconfig(&settings.layout.component_kubeconfig(ADMIN), "balsa-up")?;
         let records = Records { api: Client::new(config)? };
-        Ok(Arc::new(Self { settings, records, roster: watch::Sender::default(), check_settings }))
+        let client_faults = settings.state.cluster.has_chaos.then(ClientFaults::default);
+        Ok(Arc::new(Self {
+            settings,
+            records,
+            client_faults,
+            roster: watch::Sender::default(),
+            check_settings,
+        }))
     }
 
     async fn route(&self, call: Call) -> Result<Answer, ApiError> {
@@ -110,6 +119,10 @@ impl Service {
 }
 
 impl Extension for Service {
+    fn client_faults(&self) -> Option<&ClientFaults> {
+        self.client_faults.as_ref()
+    }
+
     fn enables_metrics_api(&self) -> bool {
         self.settings.state.cluster.metrics_api
     }

@@ -3,23 +3,31 @@
 use anyhow::Result;
 use balsa_client::{Client, ClientConfig};
 use balsa_experiments::{controller, node};
+use balsa_faults::client::ClientFaults;
 use balsa_nodeagent::config::RuntimeChoice;
 
 use super::flags;
 use crate::duty::DutyContext;
+use crate::machine::Records;
 use crate::machine::leaves::CHAOS;
 use crate::retry::until_done;
+use crate::settings::Settings;
 
 pub async fn controller_duty(DutyContext { settings, mut is_up, .. }: DutyContext) -> Result<()> {
-    let (identity, layout) = (&settings.state.identity, &settings.layout);
+    let identity = &settings.state.identity;
     if settings.state.cluster.has_chaos
         && identity.role.is_control_plane()
         && is_up.wait_for(|is_up| *is_up).await.is_ok()
     {
-        let client =
-            Client::new(ClientConfig::from_kubeconfig(&layout.component_kubeconfig(CHAOS), "balsa-chaos")?)?;
+        let client = client(&settings)?;
         until_done("the chaos API", || controller::install(&client)).await;
-        controller::run(client, identity.name.clone()).await;
+        let api = client.clone();
+        controller::run(
+            client,
+            identity.name.clone(),
+            Box::new(move || Box::pin(control_planes(api.clone()))),
+        )
+        .await;
     }
     Ok(())
 }
@@ -42,14 +50,37 @@ pub async fn node_duty(context: DutyContext) -> Result<()> {
         RuntimeChoice::Supervised(containerd) => containerd.socket(),
     };
     let cluster_dns = agent.cluster_dns.first().copied().unwrap_or(cluster.dns_address());
+    let pods = node::Pods { runtime_socket, jobs_dir, cluster_dns, cluster_domain: agent.cluster_domain };
     node::run(node::Config {
         client: Client::new(client)?,
-        node_name: agent.node_name,
-        runtime_socket,
-        jobs_dir,
-        cluster_dns,
-        cluster_domain: agent.cluster_domain,
+        name: agent.node_name,
+        arena: node::Arena::Pods(pods),
     })
     .await;
     Ok(())
+}
+
+/// Runs in the process of the API server.
+pub async fn strike_clients(settings: &Settings, faults: Option<ClientFaults>) -> Result<()> {
+    if let Some(faults) = faults {
+        node::run(node::Config {
+            client: client(settings)?,
+            name: settings.state.identity.name.clone(),
+            arena: node::Arena::Clients(faults),
+        })
+        .await;
+    }
+    Ok(())
+}
+
+fn client(settings: &Settings) -> Result<Client> {
+    Ok(Client::new(ClientConfig::from_kubeconfig(
+        &settings.layout.component_kubeconfig(CHAOS),
+        "balsa-chaos",
+    )?)?)
+}
+
+async fn control_planes(api: Client) -> Result<Vec<String>> {
+    let machines = Records { api }.list().await?.into_iter().map(|record| record.identity);
+    Ok(machines.filter(|machine| machine.role.is_control_plane()).map(|machine| machine.name).collect())
 }

@@ -115,7 +115,8 @@ async fn run_apiserver(
     let furnish = Box::pin(create_first_objects(&service.records.api, &settings.state.cluster, ready));
     let work = async {
         if is_serving.await.is_ok() {
-            tokio::join!(furnish, service.run());
+            let chaos = super::chaos::strike_clients(&settings, service.client_faults.clone());
+            tokio::try_join!(async { Ok(tokio::join!(furnish, service.run())) }, chaos)?;
         }
         Ok(())
     };

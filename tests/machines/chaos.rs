@@ -24,6 +24,11 @@ fn runs_are_admitted_and_judged() -> Result<()> {
 }
 
 #[test]
+fn one_client_of_the_api_is_struck() -> Result<()> {
+    harness::run(|site| script(&cluster(site)?.0, "clients"))
+}
+
+#[test]
 fn faults_end_without_the_control_plane() -> Result<()> {
     harness::run(|site| {
         let (m1, w1) = cluster(site)?;

@@ -93,8 +93,15 @@ fn needed(namespace: &str, spec: &Value) -> Vec<RequestInfo> {
     };
     let entries =
         items(spec, "/faults").iter().chain(items(spec, "/expect")).filter_map(Value::as_object).flatten();
+    let kills_client = items(spec, "/faults").iter().any(|fault| fault["api"]["effect"] == "kill");
     let needs = entries.filter_map(|(field, value)| match field.as_str() {
         "at" | "for" => None,
+        "api" => Some(match value["user"].as_str() {
+            Some(user) => {
+                RequestInfo { namespace: String::new(), ..request(("impersonate", "users", ""), user) }
+            }
+            None => request(("delete", "serviceaccounts", ""), text(value, "/serviceAccount")),
+        }),
         "delete" => Some(request(DELETE, "")),
         "partition" | "loss" | "delay" | "bandwidth" | "dnsFailure" => Some(request(ISOLATE, "")),
         "condition" => Some(request(("get", text(value, "/resource"), ""), text(value, "/name"))),
@@ -102,5 +109,5 @@ fn needed(namespace: &str, spec: &Value) -> Vec<RequestInfo> {
             .map(|(resource, name)| request(("get", &format!("{resource}.apps"), ""), name)),
         _ => Some(request(EXEC, "")),
     });
-    needs.chain([request(LIST, "")]).collect()
+    needs.chain(kills_client.then(|| request(EXEC, ""))).chain([request(LIST, "")]).collect()
 }

@@ -170,13 +170,14 @@ impl Door {
         let api = &self.api;
         let served = async {
             let found = selected(api, call, head.verb, head.target, Selectors::default()).await?;
-            let _place = placed(api, &found, Listing::default()).await?;
+            let place = placed(api, &found, Listing::default()).await?;
             let Selected { user, info, target } = found;
             let is_large = is_large(api, &target.kind, &info, &head.body, head.format);
             let of_kind = kind_warnings(&target, head.verb, &call.audit());
             let mut made = api.flow.capacity().large_work.run_if(is_large, &user, serve(target)).await?;
             made.warnings.extend(of_kind);
-            Ok::<_, ApiError>(made)
+            drop(place);
+            crate::client_faults::after().await.map(|()| made)
         };
         match served.await {
             Ok(Made { code, json, warnings }) => {

@@ -70,6 +70,9 @@ impl Access {
         }
         self.check_withdrawn(&user)?;
         api.authorizer.require_noted(&user, info, audit).await.map_err(refusal)?;
+        if let Some(faults) = self.extension.as_ref().and_then(|extension| extension.client_faults()) {
+            Box::pin(crate::client_faults::before(faults, &user, info)).await?;
+        }
         origin::note(&user, &impersonator, headers, info);
         Ok(user)
     }

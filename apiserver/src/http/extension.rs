@@ -29,6 +29,11 @@ pub trait Extension: Send + Sync {
         false
     }
 
+    /// The faults that chaos experiments hold against clients. `None` means that chaos is off.
+    fn client_faults(&self) -> Option<&balsa_faults::client::ClientFaults> {
+        None
+    }
+
     /// The future is dropped at shutdown and when the client leaves.
     fn answer(self: Arc<Self>, call: Call) -> BoxFuture<'static, Result<Answer, ApiError>>;
 

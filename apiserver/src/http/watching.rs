@@ -36,6 +36,9 @@ pub struct Asked<'a> {
 pub async fn answer(api: &Api, target: &Target, asked: Asked<'_>) -> Result<Answer, ApiError> {
     let events = Events::new(target.kind.clone(), asked.wanted)?;
     let start = start_of(asked.query)?;
+    if matches!(start, Start::State { marks_end: true, .. }) {
+        crate::client_faults::refuse_streamed_list()?;
+    }
     let deadline = Instant::now() + timeout_of(api, asked.query)?;
     let mut bookmarks =
         tokio::time::interval_at(Instant::now() + limits::BOOKMARK_INTERVAL, limits::BOOKMARK_INTERVAL);

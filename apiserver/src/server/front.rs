@@ -255,7 +255,8 @@ impl Front {
             shutdown: self.shutdown.clone(),
         };
         let served = self.serve_resource(kind, moment, request);
-        tokio::time::timeout(timeout, served).await.map_err(|_| body::timed_out())?
+        let answer = tokio::time::timeout(timeout, served).await.map_err(|_| body::timed_out())??;
+        crate::client_faults::after().await.map(|()| answer)
     }
 
     /// The history API has no `kind`.

@@ -122,6 +122,10 @@ async fn first_page(
             return at_revision(api, target, resource, selection, options, token).await;
         }
     };
+    if let Some(stale) = crate::client_faults::stale_revision(|| snapshot.last_change) {
+        let token = Token { version: String::new(), revision: stale as i64, start: String::new() };
+        return at_revision(api, target, resource, selection, options, token).await;
+    }
     page(&snapshot, revision, selection, options.limit, None)
 }
 

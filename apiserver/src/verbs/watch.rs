@@ -20,6 +20,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use super::list::{caught_up, present};
 use super::select::Selection;
 use crate::cache::{Cache, CachedObject, Event, EventKind, Position, ResourceCache, Snapshot};
+use crate::client_faults::WatchFaults;
 use crate::flowcontrol::{Place, Watched};
 use crate::pipeline::{Api, Target};
 use crate::{conversion, limits};
@@ -89,6 +90,7 @@ pub struct Watcher {
     paused_until: Option<Instant>,
     /// None for one that is of no account to writes.
     _counted: Option<Watched>,
+    faults: Option<Box<WatchFaults>>,
 }
 
 /// The state that a watch begins with.
@@ -111,7 +113,7 @@ pub async fn watch(
 ) -> Result<Watcher, ApiError> {
     let counted = counted(api, target, &selection);
     let watcher = open(api, target, selection, start, place).await?;
-    Ok(Watcher { _counted: counted, ..watcher })
+    Ok(Watcher { _counted: counted, faults: WatchFaults::of_request(), ..watcher })
 }
 
 /// A node's watch of its own pods hardly ever has anything to do.
@@ -207,6 +209,7 @@ impl Watcher {
             batch: Vec::new(),
             paused_until: None,
             _counted: None,
+            faults: None,
         }
     }
 
@@ -220,13 +223,20 @@ impl Watcher {
             self.paused_until = None;
         }
         // The resource, and with it the sender, lives in `self`.
-        let _ = self.news.changed().await;
+        match &mut self.faults {
+            None => drop(self.news.changed().await),
+            Some(faults) => tokio::select! { _ = self.news.changed() => {}, () = faults.tap.changed() => {} },
+        }
     }
 
     /// The revision for a bookmark, once nothing is left to take. `owed` was read before that, so later events may have
     /// passed it, and a client that resumed there would get them twice.
     pub fn bookmark(&self, owed: u64) -> u64 {
-        owed.max(self.reached)
+        if self.faults.as_ref().is_some_and(|faults| faults.is_stalled) {
+            self.reached
+        } else {
+            owed.max(self.reached)
+        }
     }
 
     pub fn has_initial(&self) -> bool {
@@ -244,6 +254,18 @@ impl Watcher {
             return Ok(true);
         }
         self.batch.clear();
+        if let Some(faults) = &mut self.faults {
+            let mut ahead = self.position;
+            let has_events = || {
+                self.resource.read(&mut ahead, &mut self.batch).is_err()
+                    || self.batch.iter().any(|event| seen_as(&self.selection, event).is_some())
+            };
+            if faults.is_gone() {
+                return Err(Gone);
+            } else if faults.stalls(has_events) {
+                return Ok(false);
+            }
+        }
         self.resource.read(&mut self.position, &mut self.batch).map_err(|_| Gone)?;
         self.reached = self.batch.last().map_or(self.reached, |event| event.revision());
         let pause = limits::WATCH_PAUSE_EACH * self.resource.subscribers() as u32;

@@ -98,7 +98,10 @@ impl Field {
     /// The pod that a probe runs in.
     pub fn prober(&self, labels: &Labels, faults: &[Fault]) -> Result<&Candidate> {
         let at_risk = Vec::from_iter(
-            faults.iter().map(|fault| (self.selected(&fault.targets), fault.targets.from.as_ref())),
+            faults
+                .iter()
+                .filter(|fault| fault.strikes_pods())
+                .map(|fault| (self.selected(&fault.targets), fault.targets.from.as_ref())),
         );
         let risk = |pod: &&Candidate| {
             let is_peer = at_risk.iter().filter_map(|(_, from)| *from).any(|from| pod.has(from));
@@ -204,7 +207,7 @@ impl Candidate {
             |containers: &[String]| Shot { pod: self, containers: containers.to_vec(), task: task.clone() };
         Ok(match task {
             Task::Kill {} | Task::Hold(Action::Pause {}) => vec![shot(chosen)],
-            Task::Hold(_) | Task::Probe { .. } => {
+            Task::Hold(_) | Task::Client(_) | Task::Probe { .. } => {
                 chosen.chunks(1).take(named.len().max(1)).map(shot).collect()
             }
         })

@@ -1,4 +1,4 @@
-//! Injects a fault into a network namespace or a cgroup, counts what it strikes, and undoes it. It knows nothing of Kubernetes.
+//! Injects a fault into a network namespace or a cgroup, counts what it strikes, and undoes it. [`client`] has the faults of API clients.
 //!
 //! A [`Job`] is written to disk, and a process of its own then holds the fault ([`holder`]). All calls block.
 //!
@@ -10,6 +10,7 @@
 //! | both | the kernel, except for a pause; the next [`holder::recover`] ends that and removes the idle rules |
 
 mod cgroup;
+pub mod client;
 mod dns;
 mod fill;
 pub mod holder;

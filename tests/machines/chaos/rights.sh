@@ -15,6 +15,9 @@ exits 2 'by hand.*pods/exec' run "$pause" '' --as deleter
 exits 2 'by hand.*networkpolicies' run '{for: 1s, partition: {pods: {}}}' '' --as deleter
 exits 2 'by hand.*pods/exec' run '{delete: {names: []}}' 'expect: [{tcp: {address: "web:80"}}]' --as deleter
 exits 2 'by hand.*secrets' run '{delete: {names: []}}' 'expect: [{condition: {resource: secrets, name: a, type: b}}]' --as deleter
+says 'for system:serviceaccount:default:a$' run '{for: 1s, api: {serviceAccount: a, effect: gone}}' '' --dry-run --as editor
+exits 2 'by hand.*serviceaccounts' run '{for: 1s, api: {serviceAccount: a, effect: gone}}' '' --as deleter
+exits 2 'by hand.*impersonate' run '{for: 1s, api: {user: "system:serviceaccount:kube-system:a", effect: gone}}' '' --as owner
 exits 2 'cannot create' run "$pause" '' --as owner -n kube-system
 exits 2 'has not opted in' run "$pause" '' -n kube-system
 exits 2 'unknown field.*namespace' run '{kill: {pods: {}, namespace: kube-system}}'

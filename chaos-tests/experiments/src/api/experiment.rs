@@ -67,6 +67,8 @@ pub struct FaultStatus {
     pub end_time: Option<Timestamp>,
     /// All its strikes have begun.
     pub in_force: bool,
+    /// A client has made its last write, and the kill of its pods is ordered.
+    pub triggered: bool,
     pub evidence: Evidence,
     pub notes: Vec<String>,
     pub problems: Vec<String>,

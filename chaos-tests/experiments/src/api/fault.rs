@@ -11,6 +11,7 @@ use balsa_machinery::selector::Selector;
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::client_fault::ApiFault;
 use super::strike::Task;
 use super::units::{Bytes, BytesPerSecond, Range, Share, Span};
 use crate::limits;
@@ -26,6 +27,8 @@ pub struct Fault {
     /// The controller itself deletes pods, so `delete` has none.
     pub task: Option<Task>,
     pub grace: Duration,
+    /// With the effect `kill`, the task follows once this has struck.
+    pub api: Option<ApiFault>,
 }
 
 #[derive(Deserialize)]
@@ -82,13 +85,18 @@ pub fn only_field(entry: &Value) -> Result<(&str, &Value)> {
 }
 
 impl Fault {
+    pub fn strikes_pods(&self) -> bool {
+        self.api.as_ref().is_none_or(ApiFault::kills)
+    }
+
     pub fn parse(entry: &Value) -> Result<Self> {
         let (verb, body) = only_field(entry)?;
         let span = |name| Option::<Span>::deserialize(&entry[name]).map(|span| span.unwrap_or_default().0);
         let (at, length, targets, fields) =
             (span("at")?, span("for")?, Targets::deserialize(body)?, Fields::deserialize(body)?);
+        let api = (verb == "api").then(|| ApiFault::parse(body)).transpose()?;
         ensure!(
-            targets.pods.is_some() || targets.selector.is_some() || targets.names.is_some(),
+            api.is_some() || targets.pods.is_some() || targets.selector.is_some() || targets.names.is_some(),
             "give `pods`, `selector` or `names`; `pods: {{}}` means all"
         );
         ensure!(targets.count.is_none() || targets.share.is_none(), "give either `count` or `share`");
@@ -96,15 +104,17 @@ impl Fault {
         Selector::parse(targets.selector.as_deref().unwrap_or_default())?;
         let task = match verb {
             "delete" => None,
+            "api" => api.as_ref().filter(|api| api.kills()).map(|_| Task::Kill {}),
             "kill" => Some(Task::Kill {}),
             _ => Some(Task::Hold(fields.action(verb)?)),
         };
-        if matches!(task, Some(Task::Hold(_))) {
+        if api.is_some() || matches!(task, Some(Task::Hold(_))) {
             ensure!(!length.is_zero(), "{verb} needs a duration, such as `for: 30s`");
         } else {
             ensure!(length.is_zero(), "{verb} happens once: leave out `for`");
         }
-        Ok(Self { verb: verb.to_owned(), at, length, targets, task, grace: fields.grace_period.0 })
+        let verb = if task == Some(Task::Kill {}) { "kill" } else { verb };
+        Ok(Self { verb: verb.to_owned(), at, length, targets, task, grace: fields.grace_period.0, api })
     }
 }
 

@@ -2,6 +2,7 @@
 //!
 //! Objects hold their spec and status as plain JSON, so that one which cannot be understood does not stop the watch of all others.
 
+pub mod client_fault;
 pub mod expectation;
 pub mod experiment;
 pub mod fault;

@@ -20,7 +20,7 @@ pub fn definitions() -> [Value; 3] {
         ("experiment", object("The spec of each experiment.", &[&experiment()])),
     ];
     let order = open(
-        "One fault or probe in one pod. Only the chaos controller writes it.",
+        "One fault or probe in one pod or API server. Only the chaos controller writes it.",
         &[("nodeName", text("The pod's node."))],
     );
     let mut strike = definition(
@@ -123,6 +123,7 @@ fn fault() -> Value {
                 &[&pods, &[("domains", texts("Full names, which may end in *. Default: all."))]],
             ),
         ),
+        ("api", client_fault()),
         ("cpu", object("Uses CPU in a container.", &[&pods, &containers, &cpu])),
         (
             "memory",
@@ -140,6 +141,25 @@ fn fault() -> Value {
         ),
     ];
     object("Each entry has one type of fault.", &[&fields])
+}
+
+fn client_fault() -> Value {
+    let effects =
+        ["stalledWatch", "staleList", "gone", "conflict", "tooManyRequests", "slow", "lostAnswer", "kill"];
+    let fields = [
+        ("serviceAccount", text("A name in this namespace.")),
+        ("user", text("Any user's name, in place of serviceAccount.")),
+        (
+            "effect",
+            json!({ "type": "string", "enum": effects, "description": "What happens to its requests." }),
+        ),
+        ("resources", texts("Plurals such as pods or deployments.apps. Default: all but leases and events.")),
+        ("nth", number("The first request to strike, counted from 1 by each API server.", 1, u32::MAX)),
+        ("times", number("How many to strike. Default: one with nth, and otherwise all.", 1, u32::MAX)),
+        ("latency", amount("For slow.")),
+        ("pods", labels("For kill: the labels of the client's pods.")),
+    ];
+    object("Strikes one client of the API.", &[&fields])
 }
 
 fn expectation() -> Value {

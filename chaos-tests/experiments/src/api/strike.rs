@@ -1,8 +1,9 @@
-//! The spec and the status of a Strike: one fault or probe in one pod, fully resolved.
+//! The spec and the status of a Strike: one fault or probe in one pod or API server, fully resolved.
 
 use std::time::Duration;
 
 use balsa_chaos_engine::history::series::Series;
+use balsa_faults::client::ClientFault;
 use balsa_faults::{Action, Evidence};
 use serde::{Deserialize, Serialize};
 
@@ -22,6 +23,11 @@ pub struct Order {
     pub task: Task,
 }
 
+/// Stands in for the node and the pod of an order to an API server. No node can have such a name.
+pub fn api_server(machine: &str) -> String {
+    format!("{machine}/apiserver")
+}
+
 /// An index into a list of the experiment's spec.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -34,6 +40,7 @@ pub enum Entry {
 #[serde(rename_all = "camelCase")]
 pub enum Task {
     Kill {},
+    Client(ClientFault),
     /// The path of [`Action::Fill`] is the one in the container.
     Hold(Action),
     Probe {

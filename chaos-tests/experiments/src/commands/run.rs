@@ -114,7 +114,16 @@ async fn preview(cluster: &Cluster, namespace: &str, spec: &Spec, seed: u32) -> 
     say(&format!("with --seed {seed} and the pods that run now:"));
     for (index, fault) in spec.faults.iter().enumerate() {
         let length = if fault.length.is_zero() { String::new() } else { format!(" for {:?}", fault.length) };
-        let what = field.aim(fault, seed).with_context(|| format!("faults[{index}]"))?.what;
+        let aimed = fault
+            .strikes_pods()
+            .then(|| field.aim(fault, seed))
+            .transpose()
+            .with_context(|| format!("faults[{index}]"))?;
+        let parts = aimed
+            .map(|aimed| aimed.what)
+            .into_iter()
+            .chain(fault.api.as_ref().map(|api| api.describe(namespace)));
+        let what = Vec::from_iter(parts).join(" after ");
         say(&format!("  at {}s{length}: {what}", fault.at.as_secs_f64()));
     }
     for expectation in spec.expect.iter().filter(|one| matches!(one.subject, Subject::Probe(_))) {

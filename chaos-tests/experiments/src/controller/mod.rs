@@ -2,6 +2,7 @@
 
 mod install;
 mod observe;
+mod orders;
 mod plan;
 mod schedule;
 mod step;
@@ -22,6 +23,7 @@ use tokio_util::sync::CancellationToken;
 use crate::api::{Experiment, Object, Schedule, Strike};
 use crate::limits::{DURATION, PARALLEL_RUNS, PATIENCE, TICK};
 pub use install::install;
+pub use step::ControlPlanes;
 use step::Step;
 
 const NAME: &str = "chaos-controller";
@@ -34,19 +36,22 @@ struct Controller {
 }
 
 /// Runs until it is dropped. `identity` is the machine's name.
-pub fn run(client: Client, identity: String) -> BoxFuture<'static, ()> {
+pub fn run(client: Client, identity: String, control_planes: ControlPlanes) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         loop {
             let lock = LeaseLock::new(client.clone(), "kube-system", &format!("balsa-{NAME}"), &identity);
             let work = |leading: CancellationToken| async {
-                leading.run_until_cancelled_owned(lead(client.clone())).await.unwrap_or_default()
+                leading
+                    .run_until_cancelled_owned(lead(client.clone(), &control_planes))
+                    .await
+                    .unwrap_or_default()
             };
             lock.run(work, CancellationToken::new()).await;
         }
     })
 }
 
-async fn lead(client: Client) {
+async fn lead(client: Client, control_planes: &ControlPlanes) {
     let (changed, stop) = (Arc::new(Notify::new()), CancellationToken::new());
     let _stops_watches = stop.drop_guard_ref();
     let controller = Controller {
@@ -56,7 +61,7 @@ async fn lead(client: Client) {
         client,
     };
     loop {
-        let idle = controller.round().await;
+        let idle = controller.round(control_planes).await;
         tokio::time::sleep(TICK).await;
         tokio::time::timeout(idle.saturating_sub(TICK), changed.notified()).await.ok();
     }
@@ -77,7 +82,7 @@ async fn follow<K: Resource>(client: &Client, changed: &Arc<Notify>, stop: &Canc
 
 impl Controller {
     /// Returns how long there is nothing to do, unless an object changes.
-    async fn round(&self) -> Duration {
+    async fn round(&self, control_planes: &ControlPlanes) -> Duration {
         let mut strikes = HashMap::<String, Vec<_>>::new();
         for strike in self.strikes.list() {
             strikes
@@ -92,8 +97,13 @@ impl Controller {
             let ahead = *running.entry(experiment.namespace()).and_modify(|count| *count += 1).or_default();
             let mut own = strikes.remove(experiment.uid()).unwrap_or_default();
             own.sort_by(|one, other| one.name().cmp(other.name()));
-            let step =
-                Step { client: &self.client, experiment: Experiment::clone(experiment), strikes: own, ahead };
+            let step = Step {
+                client: &self.client,
+                control_planes,
+                experiment: Experiment::clone(experiment),
+                strikes: own,
+                ahead,
+            };
             steps.push(attempt(experiment, step.take()));
         }
         let mut idle = if steps.is_empty() && strikes.is_empty() { DURATION } else { Duration::ZERO };

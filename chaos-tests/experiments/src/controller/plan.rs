@@ -9,7 +9,8 @@ use jiff::Timestamp;
 
 use crate::api::expectation::{Expectation, Subject};
 use crate::api::experiment::{FaultStatus, Observed, Phase, Spec, Status, unix_ms};
-use crate::api::strike::{Entry, Order, Report, Stage};
+use crate::api::fault::Fault;
+use crate::api::strike::{Entry, Order, Report, Stage, Task};
 use crate::judge;
 use crate::limits::{LATENESS, PATIENCE, REMARK_CHARS, REMARKS_PER_FAULT};
 
@@ -69,6 +70,19 @@ impl Run<'_> {
         if self.status.phase == Phase::Running { self.start_due() } else { Vec::new() }
     }
 
+    /// Whether a strike must end now. A client is held until its pods are dead.
+    pub fn must_stop(&self, entry: Entry, strikes: &[(Order, Report)]) -> bool {
+        let fault = if let Entry::Faults(index) = entry { self.status.faults.get(index) } else { None };
+        let is_done = |(order, report): &&(Order, Report)| {
+            order.entry == entry && (order.task != Task::Kill {} || report.phase == Stage::Ended)
+        };
+        self.status.phase == Phase::Ending
+            || fault.is_some_and(|fault| {
+                fault.end_time.is_some()
+                    || (fault.triggered && strikes.iter().filter(is_done).count() >= fault.strikes)
+            })
+    }
+
     fn enter(&mut self, phase: Phase) {
         if self.status.phase != phase {
             (self.status.phase, self.status.since) = (phase, self.now);
@@ -91,11 +105,15 @@ impl Run<'_> {
             };
             (status.notes, status.problems) =
                 (remarks(|report| &report.note), remarks(|report| &report.problem));
+            let counted = own.iter().filter(|(order, _)| !status.triggered || order.task == Task::Kill {});
             status.evidence.count =
-                own.iter().fold(0, |sum, (_, report)| report.evidence.count.saturating_add(sum));
+                counted.clone().fold(0, |sum, (_, report)| report.evidence.count.saturating_add(sum));
             status.evidence.unit =
-                own.iter().map(|(_, report)| report.evidence.unit.clone()).max().unwrap_or_default();
+                counted.map(|(_, report)| report.evidence.unit.clone()).max().unwrap_or_default();
             if all_reached(Stage::Ended) {
+                status.problems.extend(
+                    awaits_kill(fault, status).then(|| "it ended before the client was killed".to_owned()),
+                );
                 status.end_time = Some(self.now);
             } else if self.now > stopped.unwrap_or(started + fault.length) + PATIENCE {
                 status.problems.push(
@@ -179,12 +197,19 @@ impl Run<'_> {
         let waiting = (0..self.spec.faults.len())
             .zip(&self.status.faults)
             .filter(|(_, fault)| fault.start_time.is_none());
-        let due = Vec::from_iter(waiting.map(|(index, _)| index).filter(|index| due_at(*index) <= self.now));
+        let mut due =
+            Vec::from_iter(waiting.map(|(index, _)| index).filter(|index| due_at(*index) <= self.now));
         if due.iter().any(|index| self.now > due_at(*index) + LATENESS) {
             self.interrupt("the control plane was unavailable when a fault was due");
             return Vec::new();
         }
         due.iter().for_each(|index| self.status.faults[*index].start_time = Some(self.now));
+        for (index, (fault, status)) in self.spec.faults.iter().zip(&mut self.status.faults).enumerate() {
+            if awaits_kill(fault, status) {
+                status.triggered = true;
+                due.push(index);
+            }
+        }
         due
     }
 
@@ -197,6 +222,14 @@ impl Run<'_> {
             (verdict.ending.word().to_owned(), reasons.next().cloned().unwrap_or_default());
         self.enter(Phase::Finished);
     }
+}
+
+fn awaits_kill(fault: &Fault, status: &FaultStatus) -> bool {
+    fault.api.is_some()
+        && fault.strikes_pods()
+        && status.evidence.count > 0
+        && !status.triggered
+        && status.end_time.is_none()
 }
 
 #[cfg(test)]

@@ -10,24 +10,28 @@ use anyhow::{Context, Result, ensure};
 use balsa_client::{Client, DeleteOptions, ListOptions, ObjectRef, Patch};
 use balsa_faults::Evidence;
 use balsa_machinery::chaos::{ALLOW_LABEL, AUTHOR, LAST_FAULT};
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Namespace, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Preconditions;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::observe;
 use super::plan::Run;
-use crate::aim::{Aimed, Field, Shot};
+use super::{observe, orders};
+use crate::aim::{Aimed, Field};
 use crate::api::expectation::Subject;
 use crate::api::experiment::{Phase, Spec, Status};
 use crate::api::strike::{Entry, Order, Stage, Task};
 use crate::api::{Experiment, Strike};
 use crate::limits::{PATIENCE, REMARK_CHARS, REMARKS_PER_FAULT, RUNS_PER_NAMESPACE};
 
+/// Lists the names of the machines that have an API server.
+pub type ControlPlanes = Box<dyn Fn() -> BoxFuture<'static, Result<Vec<String>>> + Send + Sync>;
+
 pub struct Step<'a> {
     pub client: &'a Client,
+    pub control_planes: &'a ControlPlanes,
     pub experiment: Experiment,
     pub strikes: Vec<Arc<Strike>>,
     /// The number of older experiments in its namespace that have not finished.
@@ -59,12 +63,13 @@ impl Step<'_> {
             .strikes
             .iter()
             .filter_map(|strike| Order::deserialize(&strike.spec).ok().zip(strike.read_status().ok()));
-        let due = run.advance(&Vec::from_iter(reports));
+        let reports = Vec::from_iter(reports);
+        let due = run.advance(&reports);
         if !due.is_empty() {
             return self.strike(run, &due).await;
         }
         self.save(&run.status).await?;
-        if run.status.phase == Phase::Ending { self.stop_strikes().await } else { Ok(()) }
+        self.stop_strikes(|entry| run.must_stop(entry, &reports)).await
     }
 
     async fn veto(&self, run: &Run<'_>) -> Result<Option<String>> {
@@ -110,7 +115,12 @@ impl Step<'_> {
                 .prober(&terms.from, &spec.faults)
                 .and_then(|pod| pod.shots(&task, terms.container.as_slice()))
             {
-                Ok(shots) => strikes.extend(self.orders(Entry::Expect(index), spec.longest(), &shots)),
+                Ok(shots) => strikes.extend(orders::for_pods(
+                    &self.experiment,
+                    Entry::Expect(index),
+                    spec.longest(),
+                    &shots,
+                )),
                 Err(error) => {
                     run.interrupt(&format!("expect[{index}] has no pod to probe from: {error}"));
                     return self.save(&run.status).await;
@@ -122,22 +132,45 @@ impl Step<'_> {
     }
 
     async fn strike(&mut self, mut run: Run<'_>, due: &[usize]) -> Result<()> {
-        let (field, mut all) = (self.field().await?, Vec::new());
+        let (field, mut all, mut of_servers) = (self.field().await?, Vec::new(), Vec::new());
         for &index in due {
             let status = &mut run.status.faults[index];
-            match field.aim(&run.spec.faults[index], run.status.seed) {
+            let fault = &run.spec.faults[index];
+            if let Some(api) = fault.api.as_ref().filter(|_| !status.triggered) {
+                let orders = orders::for_servers(
+                    &self.experiment,
+                    index,
+                    fault.length,
+                    api,
+                    &(self.control_planes)().await?,
+                );
+                (status.what, status.strikes) = (api.describe(self.experiment.namespace()), orders.len());
+                of_servers.extend(orders);
+                continue;
+            }
+            match field.aim(fault, run.status.seed) {
                 Ok(aimed) => {
-                    (status.what, status.strikes) = (aimed.what.clone(), aimed.shots.len());
+                    status.what = if status.triggered {
+                        format!("{} after {}", aimed.what, status.what)
+                    } else {
+                        aimed.what.clone()
+                    };
+                    status.strikes += aimed.shots.len();
                     all.push((index, aimed));
                 }
                 Err(error) => (status.problems, status.end_time) = (vec![error.to_string()], Some(run.now)),
             }
         }
         self.save(&run.status).await?;
+        self.create(&of_servers, &mut run).await?;
         for (index, aimed) in all {
             let fault = &run.spec.faults[index];
             if fault.task.is_some() {
-                self.create(&self.orders(Entry::Faults(index), fault.length, &aimed.shots), &mut run).await?;
+                self.create(
+                    &orders::for_pods(&self.experiment, Entry::Faults(index), fault.length, &aimed.shots),
+                    &mut run,
+                )
+                .await?;
                 self.mark(
                     &aimed,
                     &format!("{} by experiment {} at {:.0}", fault.verb, self.experiment.name(), run.now),
@@ -161,29 +194,6 @@ impl Step<'_> {
             self.client.list(namespace, &all).await?.items,
             self.client.list(namespace, &all).await?.items,
         ))
-    }
-
-    fn orders(&self, entry: Entry, length: Duration, shots: &[Shot]) -> Vec<Strike> {
-        let uid = self.experiment.uid();
-        let stem = match entry {
-            Entry::Faults(index) => format!("{uid}-fault-{index}"),
-            Entry::Expect(index) => format!("{uid}-probe-{index}"),
-        };
-        let order = |Shot { pod, containers, task }: &Shot| Order {
-            experiment: uid.to_owned(),
-            entry,
-            node_name: pod.node.clone(),
-            pod: pod.name.clone(),
-            pod_uid: pod.uid.clone(),
-            containers: containers.clone(),
-            length,
-            task: task.clone(),
-        };
-        shots
-            .iter()
-            .enumerate()
-            .map(|(number, shot)| self.experiment.child(format!("{stem}-{number}"), json!(order(shot))))
-            .collect()
     }
 
     /// A refusal, such as that of a quota or a webhook, ends the run.
@@ -224,9 +234,12 @@ impl Step<'_> {
         join_all(Vec::from_iter(deletions)).await.into_iter().flatten().collect()
     }
 
-    async fn stop_strikes(&self) -> Result<()> {
+    async fn stop_strikes(&self, must_stop: impl Fn(Entry) -> bool) -> Result<()> {
         for strike in &self.strikes {
-            if !strike.is_stopped() && strike.status["phase"] != json!(Stage::Ended) {
+            if !strike.is_stopped()
+                && strike.status["phase"] != json!(Stage::Ended)
+                && Entry::deserialize(&strike.spec["entry"]).is_ok_and(&must_stop)
+            {
                 let stop = Patch::Merge(json!({ "spec": { "stop": true } }));
                 self.client
                     .patch::<Strike>(&ObjectRef::new(strike.namespace(), strike.name()), &stop)

@@ -1,5 +1,6 @@
-//! Carries out the Strikes of one node, and reports what they did. It opens no port.
+//! Carries out the Strikes of one node or API server, and reports what they did. It opens no port.
 
+mod client;
 mod hold;
 mod probe;
 mod requests;
@@ -13,18 +14,29 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use balsa_client::{Client, Event, Reflector, Scope};
+use balsa_faults::client::ClientFaults;
 use futures::future::BoxFuture;
 use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
 use crate::api::Strike;
+use crate::api::strike::api_server;
 use crate::limits::STRIKES_PER_NODE;
 pub use hold::{HOLDER_SUBCOMMAND, recover};
 
 pub struct Config {
-    /// It has the node's identity.
     pub client: Client,
-    pub node_name: String,
+    /// The name of the node, or of the API server's machine.
+    pub name: String,
+    pub arena: Arena,
+}
+
+pub enum Arena {
+    Pods(Pods),
+    Clients(ClientFaults),
+}
+
+pub struct Pods {
     pub runtime_socket: PathBuf,
     /// Has a file for each fault that may be in force.
     pub jobs_dir: PathBuf,
@@ -34,7 +46,11 @@ pub struct Config {
 
 /// Runs until it is dropped, which ends all faults.
 pub fn run(config: Config) -> BoxFuture<'static, ()> {
-    let scope = Scope { field_selector: format!("spec.nodeName={}", config.node_name), ..Scope::default() };
+    let name = match config.arena {
+        Arena::Pods(_) => config.name.clone(),
+        Arena::Clients(_) => api_server(&config.name),
+    };
+    let scope = Scope { field_selector: format!("spec.nodeName={name}"), ..Scope::default() };
     let mut reflector = Reflector::<Strike>::new(config.client.clone(), scope);
     let (mut events, config, slots) =
         (reflector.subscribe(), Arc::new(config), Arc::new(Semaphore::new(STRIKES_PER_NODE)));

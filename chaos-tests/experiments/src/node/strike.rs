@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use jiff::Timestamp;
 use serde::Deserialize;
 use tokio::sync::{Semaphore, watch};
@@ -10,7 +10,7 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::sandbox::Sandbox;
-use super::{Config, hold, probe};
+use super::{Arena, Config, client, hold, probe};
 use crate::api::Strike;
 use crate::api::strike::{Order, Report, Stage, Task};
 use crate::limits::{LATENESS, PATIENCE, REPORT_INTERVAL, STRIKES_PER_NODE};
@@ -61,21 +61,36 @@ async fn carry_out(
 ) -> Result<()> {
     let order =
         Order::deserialize(&strike.spec).context("upgrade the node, which does not understand this")?;
-    let sandbox = Sandbox::find(&config.runtime_socket, strike.namespace(), &order.pod_uid).await?;
+    let find = |socket| Sandbox::find(socket, strike.namespace(), &order.pod_uid);
     tracing::info!(namespace = strike.namespace(), pod = order.pod, entry = ?order.entry, length = ?order.length, "a chaos strike begins");
-    match order.task.clone() {
-        Task::Kill {} => {
-            let pids = sandbox.kill(&order.containers).await?;
+    match (&config.arena, order.task.clone()) {
+        (Arena::Clients(faults), Task::Client(fault)) => {
+            let revision = strike.metadata.resource_version.as_deref().unwrap_or_default().parse()?;
+            client::hold(faults.arm(fault, revision), order.length, report, stop).await;
+            Ok(())
+        }
+        (Arena::Clients(_), _) | (Arena::Pods(_), Task::Client(_)) => {
+            bail!("the Strike was sent to the wrong component")
+        }
+        (Arena::Pods(config), Task::Kill {}) => {
+            let pids = find(&config.runtime_socket).await?.kill(&order.containers).await?;
             let evidence = balsa_faults::Evidence::new(pids.len() as u64, "containers killed");
             report.send_modify(|report| {
                 (report.evidence, report.note) = (evidence, format!("ended the pids {pids:?}"))
             });
             Ok(())
         }
-        Task::Hold(action) => {
-            hold::run(&config.jobs_dir, &sandbox.job(&order, action).await?, report, stop).await
+        (Arena::Pods(config), Task::Hold(action)) => {
+            hold::run(
+                &config.jobs_dir,
+                &find(&config.runtime_socket).await?.job(&order, action).await?,
+                report,
+                stop,
+            )
+            .await
         }
-        Task::Probe { probe, every, timeout } => {
+        (Arena::Pods(config), Task::Probe { probe, every, timeout }) => {
+            let sandbox = find(&config.runtime_socket).await?;
             let resolver = super::resolver::Resolver::new(
                 config.cluster_dns,
                 strike.namespace(),

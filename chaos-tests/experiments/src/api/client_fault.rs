@@ -1,0 +1,77 @@
+//! The fault `api`, which strikes one client of the API.
+
+use std::num::NonZeroU64;
+
+use anyhow::{Result, ensure};
+use balsa_faults::client::{ClientEffect, ClientFault};
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::units::Span;
+use crate::limits::LATENCY;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ApiFault {
+    service_account: Option<String>,
+    user: Option<String>,
+    effect: ClientEffect,
+    #[serde(default)]
+    resources: Vec<String>,
+    nth: Option<NonZeroU64>,
+    times: Option<NonZeroU64>,
+    latency: Option<Span>,
+}
+
+impl ApiFault {
+    pub fn parse(body: &Value) -> Result<Self> {
+        let fault = Self::deserialize(body)?;
+        let Self { effect, user, latency, nth, times, .. } = &fault;
+        ensure!(
+            fault.service_account.is_some() != user.is_some(),
+            "give either `serviceAccount`, a name in this namespace, or `user`"
+        );
+        ensure!(
+            user.as_ref().is_none_or(|user| !user.starts_with("balsa:")),
+            "Balsa's own users cannot be struck, since they run the experiment"
+        );
+        ensure!(
+            latency.is_some() == (*effect == ClientEffect::Slow),
+            "`latency` and the effect `slow` go together"
+        );
+        ensure!(
+            latency.is_none_or(|latency| latency.0 <= LATENCY),
+            "a request can be delayed by {LATENCY:?} at most"
+        );
+        ensure!(body.get("pods").is_some() == fault.kills(), "`pods` and the effect `kill` go together");
+        ensure!(
+            *effect != ClientEffect::StalledWatch || nth.or(*times).is_none(),
+            "`stalledWatch` holds all watches: leave out `nth` and `times`"
+        );
+        ensure!(!fault.kills() || times.is_none(), "`kill` happens once: leave out `times`");
+        Ok(fault)
+    }
+
+    pub fn kills(&self) -> bool {
+        self.effect == ClientEffect::Kill
+    }
+
+    pub fn resolve(&self, namespace: &str) -> ClientFault {
+        let account =
+            self.service_account.as_ref().map(|name| format!("system:serviceaccount:{namespace}:{name}"));
+        ClientFault {
+            user: account.or(self.user.clone()).unwrap_or_default(),
+            effect: self.effect,
+            resources: self.resources.iter().map(|name| name.to_ascii_lowercase()).collect(),
+            after: self.nth.map_or(0, |nth| nth.get() - 1),
+            times: self.times.map(u64::from).or(self.nth.map(|_| 1)),
+            latency: self.latency.unwrap_or_default().0,
+        }
+    }
+
+    pub fn describe(&self, namespace: &str) -> String {
+        let effect = serde_json::json!(self.effect);
+        let effect = if self.kills() { "a last write" } else { effect.as_str().unwrap_or_default() };
+        format!("{effect} for {:.300}", self.resolve(namespace).user)
+    }
+}
