@@ -38,7 +38,7 @@ impl Process {
         Ok(&found.with_context(|| format!("the container has no {controller} cgroup"))?.1)
     }
 
-    /// What this process uses from now on counts against the container's limits. It is the OOM killer's first choice.
+    /// Charges this process's CPU and memory to the container, and makes the process the OOM killer's first choice.
     pub(crate) fn join(&self) -> Result<()> {
         std::fs::write("/proc/self/oom_score_adj", "1000").context("raise the OOM score")?;
         let optional =

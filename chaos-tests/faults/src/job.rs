@@ -81,7 +81,7 @@ pub enum Effect {
 pub struct Evidence {
     /// Zero means that the fault has struck nothing.
     pub count: u64,
-    /// What was counted, such as "packets dropped".
+    /// Names the unit of `count`, such as "packets dropped".
     pub unit: String,
 }
 

@@ -10,7 +10,7 @@ use anyhow::{Result, ensure};
 use super::line::{Ended, Line, Op, plain};
 use crate::properties::Check;
 
-/// What is wrong, and the operations that show it.
+/// An anomaly has a description, and the operations that show it.
 type Anomaly<'a> = (String, Vec<&'a Line>);
 type Read<'a> = (&'a Line, Vec<String>);
 
