@@ -79,7 +79,7 @@ pub async fn run(args: &Args) -> Result<()> {
 
 async fn tear_down_node(layout: &Layout, state: Option<&State>, args: &Args) -> Result<()> {
     // A frozen container would not stop. The other faults go with their pods.
-    if let Err(error) = balsa_experiments::node::recover(&layout.faults_dir()).await {
+    if let Err(error) = balsa_experiments::executor::recover(&layout.faults_dir()).await {
         eprintln!("cannot end a chaos fault: {error:#}");
     }
     let cluster = state.map(|state| state.cluster.clone()).unwrap_or_default();

@@ -151,7 +151,7 @@ enum Verb {
 
 fn main() -> ExitCode {
     if let [_, verb, job] = &Vec::from_iter(std::env::args_os())[..]
-        && verb == balsa_experiments::node::HOLDER_SUBCOMMAND
+        && verb == balsa_experiments::executor::HOLDER_SUBCOMMAND
     {
         return balsa_faults::holder::run(job.as_ref())
             .map_or_else(|error| fail(&error), |()| ExitCode::SUCCESS);

@@ -40,10 +40,11 @@ nodeagent: base client machinery network wire
 history: base machinery
 console: base history machinery
 faults:
-experiments: base chaos-engine client faults history machinery wire
+experiments: base chaos-engine client faults history machinery wire workloads
 balsa: experiments faults console history base client machinery wire store balsactl apiserver schema controllers scheduler ingress network nodeagent
 chaos-engine: base
-lab: base chaos-engine client wire
+workloads: base chaos-engine wire
+lab: base chaos-engine client faults wire workloads
 suites: base lab machinery
 compat:
 fuzz: base machinery store

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use balsa_client::{Client, ClientConfig};
-use balsa_experiments::{controller, node};
+use balsa_experiments::{controller, executor};
 use balsa_faults::client::ClientFaults;
 use balsa_nodeagent::config::RuntimeChoice;
 
@@ -38,7 +38,7 @@ pub async fn node_duty(context: DutyContext) -> Result<()> {
     let jobs_dir = settings.layout.faults_dir();
     context.set_problem(
         "chaos",
-        node::recover(&jobs_dir).await.err().map(|error| format!("a chaos fault may remain: {error:#}")),
+        executor::recover(&jobs_dir).await.err().map(|error| format!("a chaos fault may remain: {error:#}")),
     );
     if !cluster.has_chaos || !settings.state.identity.role.has_node() {
         return Ok(());
@@ -50,11 +50,11 @@ pub async fn node_duty(context: DutyContext) -> Result<()> {
         RuntimeChoice::Supervised(containerd) => containerd.socket(),
     };
     let cluster_dns = agent.cluster_dns.first().copied().unwrap_or(cluster.dns_address());
-    let pods = node::Pods { runtime_socket, jobs_dir, cluster_dns, cluster_domain: agent.cluster_domain };
-    node::run(node::Config {
+    let pods = executor::Pods { runtime_socket, jobs_dir, cluster_dns, cluster_domain: agent.cluster_domain };
+    executor::run(executor::Config {
         client: Client::new(client)?,
         name: agent.node_name,
-        arena: node::Arena::Pods(pods),
+        arena: executor::Arena::Pods(pods),
     })
     .await;
     Ok(())
@@ -63,10 +63,10 @@ pub async fn node_duty(context: DutyContext) -> Result<()> {
 /// Runs in the process of the API server.
 pub async fn strike_clients(settings: &Settings, faults: Option<ClientFaults>) -> Result<()> {
     if let Some(faults) = faults {
-        node::run(node::Config {
+        executor::run(executor::Config {
             client: client(settings)?,
             name: settings.state.identity.name.clone(),
-            arena: node::Arena::Clients(faults),
+            arena: executor::Arena::Clients(faults),
         })
         .await;
     }

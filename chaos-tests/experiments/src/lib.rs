@@ -12,7 +12,7 @@ mod aim;
 mod api;
 pub mod commands;
 pub mod controller;
+pub mod executor;
 mod judge;
 mod limits;
 mod mesh;
-pub mod node;

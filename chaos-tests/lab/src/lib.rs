@@ -10,7 +10,6 @@ mod binary;
 pub mod clock;
 pub mod cluster;
 pub mod disk;
-pub mod duration;
 pub mod faults;
 pub mod gateway;
 pub mod host;
@@ -29,6 +28,7 @@ pub mod wait;
 pub mod workloads;
 
 pub use authority::Authority;
+pub use balsa_workloads::duration;
 pub use binary::binary;
 pub use gateway::Gateway;
 pub use host::Host;
