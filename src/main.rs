@@ -110,7 +110,7 @@ enum Verb {
     At(sandbox::at::Args),
     /// Open a web page that shows the cluster and its past, with the rights of your kubeconfig.
     Console(balsa_console::Args),
-    /// Inject faults into the pods of a running cluster, and judge what happens.
+    /// Inject faults into the pods, machines or operators of a cluster, and judge what happens.
     #[command(subcommand)]
     Chaos(balsa_experiments::commands::Command),
     /// Run a private control plane for tests, without root and without a node.
@@ -151,10 +151,9 @@ enum Verb {
 
 fn main() -> ExitCode {
     if let [_, verb, job] = &Vec::from_iter(std::env::args_os())[..]
-        && verb == balsa_experiments::executor::HOLDER_SUBCOMMAND
+        && let Some(outcome) = balsa_experiments::executor::run_child(&verb.to_string_lossy(), job.as_ref())
     {
-        return balsa_faults::holder::run(job.as_ref())
-            .map_or_else(|error| fail(&error), |()| ExitCode::SUCCESS);
+        return outcome.map_or_else(|error| fail(&error), |()| ExitCode::SUCCESS);
     }
     if alias::is_called(alias::ETCDCTL) {
         return balsactl::main_with(|value| balsa_schema::protobuf::to_value(value).ok());

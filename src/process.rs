@@ -1,6 +1,6 @@
 //! Finds the running `balsa up` of a data directory in `/proc`.
 
-#![expect(clippy::disallowed_methods, reason = "reads /proc and pid files, for `upgrade` and `down` alone")]
+#![expect(clippy::disallowed_methods, reason = "reads /proc and pid files, for `upgrade`, `down` and chaos")]
 
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt;

@@ -15,6 +15,7 @@ use crate::serving;
 /// Reviews store nothing, and an experiment must remain stoppable.
 const SPARED_GROUPS: [&str; 3] =
     ["authentication.k8s.io", "authorization.k8s.io", balsa_machinery::chaos::GROUP];
+const WRITES: [&str; 5] = ["create", "update", "patch", "delete", "deletecollection"];
 /// As a request's default timeout.
 const HOLD_MAX: Duration = Duration::from_mins(1);
 
@@ -24,7 +25,11 @@ pub async fn before(faults: &ClientFaults, user: &User, info: &RequestInfo) -> R
     if !may_be_struck || !info.is_resource_request || SPARED_GROUPS.contains(&info.api_group.as_str()) {
         return Ok(());
     }
-    let tap = faults.tap(&user.name, (&info.api_group, &info.resource));
+    let tap = faults.tap(&user.name, (&info.api_group, &info.resource), &info.namespace);
+    if tap.strike(Effect::Unreachable).is_some() {
+        hold(&tap, HOLD_MAX, |tap| !tap.find(Effect::Unreachable).is_empty()).await;
+        return Err(unanswered());
+    }
     if let Some(slow) = tap.strike(Effect::Slow) {
         let is_in_force = |tap: &Tap| tap.find(Effect::Slow).iter().any(|one| Arc::ptr_eq(one, &slow));
         hold(&tap, slow.fault.latency, is_in_force).await;
@@ -36,13 +41,16 @@ pub async fn before(faults: &ClientFaults, user: &User, info: &RequestInfo) -> R
     if matches!(info.verb.as_str(), "update" | "patch") && tap.strike(Effect::Conflict).is_some() {
         return Err(ApiError::modified(&GroupResource::new(&info.api_group, &info.resource), &info.name));
     }
+    if WRITES.contains(&info.verb.as_str()) {
+        tap.hide_write();
+    }
     serving::set_tap(&info.verb, tap);
     Ok(())
 }
 
 /// Runs after a request has succeeded. An error replaces the answer.
 pub async fn after() -> Result<(), ApiError> {
-    let Some(tap) = serving::tap(&["create", "update", "patch", "delete", "deletecollection"]) else {
+    let Some(tap) = serving::tap(&WRITES) else {
         return Ok(());
     };
     tap.strike(Effect::Kill);
@@ -111,8 +119,8 @@ impl WatchFaults {
     }
 
     pub fn stalls(&mut self, has_events: impl FnOnce() -> bool) -> bool {
-        let faults = self.tap.find(Effect::StalledWatch);
-        self.is_stalled = !faults.is_empty();
+        let faults = [Effect::StalledWatch, Effect::Unreachable].map(|effect| self.tap.find(effect)).concat();
+        self.is_stalled = !faults.is_empty() || self.tap.is_cache_stale();
         if self.is_stalled && has_events() {
             self.meets(faults);
         }

@@ -1,10 +1,14 @@
-//! Runs the controller and the node side of chaos experiments, if the cluster has `--enable-chaos`.
+//! Runs the controller and the executors of chaos experiments, if the cluster has `--enable-chaos`.
+
+mod machine;
+mod site;
 
 use anyhow::Result;
 use balsa_client::{Client, ClientConfig};
 use balsa_experiments::{controller, executor};
 use balsa_faults::client::ClientFaults;
 use balsa_nodeagent::config::RuntimeChoice;
+use futures::FutureExt;
 
 use super::flags;
 use crate::duty::DutyContext;
@@ -21,26 +25,35 @@ pub async fn controller_duty(DutyContext { settings, mut is_up, .. }: DutyContex
     {
         let client = client(&settings)?;
         until_done("the chaos API", || controller::install(&client)).await;
-        let api = client.clone();
-        controller::run(
-            client,
-            identity.name.clone(),
-            Box::new(move || Box::pin(control_planes(api.clone()))),
-        )
-        .await;
+        let site = site::Site { records: Records { api: client.clone() }, settings: settings.clone() };
+        controller::run(client, identity.name.clone(), Box::new(site)).await;
     }
     Ok(())
 }
 
 /// It first undoes the faults of an earlier life, also if chaos is off now or the control plane is down.
-pub async fn node_duty(context: DutyContext) -> Result<()> {
+pub async fn executor_duty(context: DutyContext) -> Result<()> {
     let (settings, cluster) = (&context.settings, &context.settings.state.cluster);
     let jobs_dir = settings.layout.faults_dir();
     context.set_problem(
         "chaos",
         executor::recover(&jobs_dir).await.err().map(|error| format!("a chaos fault may remain: {error:#}")),
     );
-    if !cluster.has_chaos || !settings.state.identity.role.has_node() {
+    if !cluster.has_chaos {
+        return Ok(());
+    }
+    let arena = executor::Arena::Machine(machine::describe(settings.clone()));
+    let machine = executor::run(executor::Config {
+        client: context.service.clone(),
+        name: settings.state.identity.name.clone(),
+        arena,
+    });
+    tokio::try_join!(machine.map(Ok), strike_pods(settings)).map(drop)
+}
+
+async fn strike_pods(settings: &Settings) -> Result<()> {
+    let (cluster, jobs_dir) = (&settings.state.cluster, settings.layout.faults_dir());
+    if !settings.state.identity.role.has_node() {
         return Ok(());
     }
     let agent = flags::nodeagent(settings)?;
@@ -78,9 +91,4 @@ fn client(settings: &Settings) -> Result<Client> {
         &settings.layout.component_kubeconfig(CHAOS),
         "balsa-chaos",
     )?)?)
-}
-
-async fn control_planes(api: Client) -> Result<Vec<String>> {
-    let machines = Records { api }.list().await?.into_iter().map(|record| record.identity);
-    Ok(machines.filter(|machine| machine.role.is_control_plane()).map(|machine| machine.name).collect())
 }

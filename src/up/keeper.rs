@@ -39,7 +39,7 @@ impl Keeper {
 
 fn spawn_all(context: &DutyContext, view: watch::Sender<View>) -> JoinSet<Result<()>> {
     let mut duties = JoinSet::new();
-    duties.spawn(super::chaos::node_duty(context.clone()));
+    duties.spawn(super::chaos::executor_duty(context.clone()));
     duties.spawn(super::chaos::controller_duty(context.clone()));
     duties.spawn(crate::upgrade::duty::run(context.clone()));
     duties.spawn(super::role_label::duty(context.clone()));

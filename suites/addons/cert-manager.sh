@@ -33,8 +33,19 @@ is_served() {
   says 'hello from w1' "${curl[@]}"
 }
 
+# The controller must issue the same certificate after a fault at any of its writes.
+survives_faults() {
+  kubectl label namespace cert-manager chaos.balsa.local/allow=true
+  on m1 "$BALSA" chaos operator --as system:serviceaccount:cert-manager:cert-manager --out "$LOGS" --quiet-for 3s --apply - <<END
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: {name: site}
+spec: {secretName: site, commonName: site.test, privateKey: {algorithm: ECDSA}, issuerRef: {kind: ClusterIssuer, name: self-signed}}
+END
+}
+
 check() {
-  start_cluster
+  start_cluster --enable-chaos
   web w1
   helm install cert-manager "$(sources $MANAGER)/deploy/charts/cert-manager" -n cert-manager --create-namespace --set crds.enabled=true
   kubectl apply -f "$SUITE/files/cert-manager.yaml"
@@ -48,5 +59,6 @@ check() {
   is_served
   kubectl delete ingress site
   says NotFound kubectl get certificate site
+  survives_faults
   helm uninstall cert-manager -n cert-manager
 }

@@ -1,6 +1,6 @@
-//! Chaos experiments on two machines. The scripts of `chaos/` run on m1, beside the pod `web` that most faults strike.
+//! Chaos experiments on several machines. The scripts of `chaos/` run on m1, beside the pod `web` that most faults strike.
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 
 use crate::dual_stack::machine;
 use crate::harness::{self, Machine, Site, says, stdout_of, until};
@@ -74,6 +74,85 @@ fn chaos_is_off_until_it_is_enabled() -> Result<()> {
         m1.run_hello()?;
         says(&m1.balsa(&run)?, "at 12s: kill hello-")
     })
+}
+
+#[test]
+fn three_bugs_of_an_operator_are_found_and_a_correct_one_passes() -> Result<()> {
+    harness::run(|site| script(&cluster(site)?.0, "operator"))
+}
+
+#[test]
+fn faults_of_machines_are_measured_and_leave_nothing() -> Result<()> {
+    harness::run(|site| {
+        let (m1, w1) = cluster(site)?;
+        let m2 = machine(site, "m2", 3)?;
+        m2.start(&m1.join_line("--control-plane")?)?;
+        let s1 = machine(site, "s1", 4)?;
+        s1.start(&m1.join_line("--store-only")?)?;
+        of_cluster(&m1, r#". "$ROOT/tests/machines/chaos/machines.sh""#)?;
+        // The fault has stopped the holder's parent, so its guard must undo it.
+        of_cluster(&m1, "manifest '{for: 1h, pause: {target: w1}}' | kubectl create -f -")?;
+        until("w1 is paused", || w1.sh("pgrep -r T -F /var/lib/balsa/balsa.pid"))?;
+        shell(&w1, "kill -KILL $(holders)")?;
+        of_cluster(&m1, "verdict 2 'killed by signal'")?;
+        [m1, m2, s1, w1].iter().try_for_each(has_no_fault)
+    })
+}
+
+#[test]
+fn the_live_store_is_judged_under_faults() -> Result<()> {
+    harness::run(|site| {
+        let m1 = site.up("m1", "--enable-chaos")?;
+        let (m2, s1) = (site.join("m2", &m1, "--control-plane")?, site.join("s1", &m1, "--store-only")?);
+        // Deleting the check's keys makes the store look as if it had lost writes.
+        of_cluster(
+            &m1,
+            "begin '{for: 5m, delay: {target: s1, latency: 1ms}}' 'expect: [{storeConsistency: {}}]'; store del --prefix /balsa-chaos/; balsa chaos stop test",
+        )?;
+        of_cluster(
+            &m1,
+            "verdict 1 'no_write_lost: VIOLATED.*report are in ([-/a-z0-9]+)'; test -s ${BASH_REMATCH[1]}/report.html; kubectl delete $kind test",
+        )?;
+        let holds = "OK.*linearizable: holds.*lock_fenced: holds.*no_write_lost: holds.*serial_by_revision: holds.*watch_reliable: holds";
+        of_cluster(&m1, &format!(r#"says '{holds}' balsa chaos run "$ROOT/examples/chaos/store.yaml""#))?;
+
+        // This kills the majority, every API server, the controller and the check's parent, in the middle of a delay.
+        of_cluster(
+            &m1,
+            "manifest '{for: 20s, delay: {target: s1, latency: 10ms}}, {at: 5s, kill: {target: \"m1,m2\", allowQuorumLoss: true, allowNoRestart: true}}' 'expect: [{store-consistency: {}}]' | kubectl create -f -",
+        )?;
+        until("both are dead", || {
+            ensure!(!m1.is_running() && !m2.is_running(), "one runs");
+            Ok(())
+        })?;
+        m2.spawn("up")?;
+        m1.start("up")?;
+        of_cluster(&m1, &format!("verdict 0 '{holds}'; verdict 0 '4 processes killed'"))?;
+
+        let (s2, s3) = (site.join("s2", &m1, "--store-only")?, site.join("s3", &m1, "--witness")?);
+        let shapes =
+            ["one_way", "deaf", "ring", "bridge", "port_refused", "port_dropped"].into_iter().enumerate();
+        let faults = shapes.map(|(turn, shape)| {
+            format!("{{at: {}s, for: 3s, partition: {{target: follower, shape: {shape}}}}}, ", 3 * turn)
+        });
+        of_cluster(
+            &m1,
+            &format!(
+                "says '{holds}' run '{}' 'expect: [{{storeConsistency: {{}}}}]'",
+                String::from_iter(faults)
+            ),
+        )?;
+        shell(&m1, "says '^$' store get --prefix /balsa-chaos")?;
+        [m1, m2, s1, s2, s3].iter().try_for_each(has_no_fault)
+    })
+}
+
+fn has_no_fault(machine: &Machine) -> Result<()> {
+    shell(machine, "eventually 0 '^$' machine_traces")
+}
+
+fn of_cluster(machine: &Machine, text: &str) -> Result<()> {
+    shell(machine, &format!("kind=ClusterExperiment; {text}"))
 }
 
 fn cluster(site: &Site) -> Result<(Machine, Machine)> {

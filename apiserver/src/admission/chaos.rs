@@ -14,6 +14,8 @@ use crate::request::{GROUP_MASTERS, RequestInfo};
 /// Verb, resource with its group, and subresource.
 type Right<'a> = (&'a str, &'a str, &'a str);
 
+/// By hand, it takes root on a machine to strike it.
+const EVERYTHING: Right = ("*", "*.*", "");
 const LIST: Right = ("list", "pods", "");
 const DELETE: Right = ("delete", "pods", "");
 const EXEC: Right = ("create", "pods", "exec");
@@ -41,24 +43,28 @@ pub(crate) async fn require_rights(
         return Ok(());
     }
     if is_status || is_strike {
-        let is_its_node =
-            is_status && is_strike && node::name_of(ctx.user) == Some(text(new, "/spec/nodeName"));
+        let is_its_node = is_status
+            && is_strike
+            && node::name_of(ctx.user).or(node::machine_of(ctx.user)) == Some(text(new, "/spec/nodeName"));
         let may_write = is_its_node || ctx.user.in_group(GROUP_MASTERS);
         return may_write
             .then_some(())
             .ok_or_else(|| ctx.forbidden("only the chaos controller and the struck node write this"));
     }
-    if old.is_some() && ctx.kind.plural == "experiments" {
+    if old.is_some() && ctx.kind.plural.ends_with("experiments") {
         return Err(ctx.forbidden("an experiment runs once, and can only be stopped: create a new one"));
     }
-    let namespace = ctx.get("", "namespaces", "", ctx.namespace)?;
-    if namespace.is_none_or(|found| found.value()["metadata"]["labels"][ALLOW_LABEL] != "true") {
+    let spec = if ctx.kind.plural.ends_with("schedules") { &new["spec"]["experiment"] } else { &new["spec"] };
+    let namespace = if ctx.namespace.is_empty() { text(spec, "/namespace") } else { ctx.namespace };
+    if !namespace.is_empty()
+        && ctx
+            .get("", "namespaces", "", namespace)?
+            .is_none_or(|found| found.value()["metadata"]["labels"][ALLOW_LABEL] != "true")
+    {
         return Err(ctx.forbidden(&format!(
-            "the namespace has not opted in: kubectl label namespace {} {ALLOW_LABEL}=true",
-            ctx.namespace
+            "the namespace has not opted in: kubectl label namespace {namespace} {ALLOW_LABEL}=true"
         )));
     }
-    let spec = if ctx.kind.plural == "schedules" { &new["spec"]["experiment"] } else { &new["spec"] };
     for needed in needed(ctx.namespace, spec) {
         authorizer.require(ctx.user, &needed).await.map_err(|error| match error.code() {
             403 => ctx.forbidden(&format!("its author must be allowed to do the same by hand, but {error}")),
@@ -91,6 +97,9 @@ fn needed(namespace: &str, spec: &Value) -> Vec<RequestInfo> {
             ..RequestInfo::default()
         }
     };
+    if namespace.is_empty() {
+        return vec![request(EVERYTHING, "")];
+    }
     let entries =
         items(spec, "/faults").iter().chain(items(spec, "/expect")).filter_map(Value::as_object).flatten();
     let kills_client = items(spec, "/faults").iter().any(|fault| fault["api"]["effect"] == "kill");

@@ -99,6 +99,7 @@ impl Authorizer {
         match node::name_of(user).map(|name| node::check(self, name, request)) {
             Some(Ok(())) => Decision::yes(""),
             Some(Err(reason)) => Decision::none(reason),
+            None if node::is_own_strike_of_machine(user, request) => Decision::yes(""),
             None => Decision::none(""),
         }
     }

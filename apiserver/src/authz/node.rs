@@ -272,6 +272,19 @@ fn own_certificate_request(authorizer: &Authorizer, node: &str, request: &Reques
     }
 }
 
+/// The name and the uid of the machine behind a user. The machine's Strikes have them in place of a node's name.
+pub fn machine_of(user: &User) -> Option<&str> {
+    user.name
+        .strip_prefix("balsa:machine:")
+        .filter(|_| user.groups.iter().any(|group| group.starts_with("balsa:machines:")))
+}
+
+pub fn is_own_strike_of_machine(user: &User, request: &RequestInfo) -> bool {
+    request.api_group == balsa_machinery::chaos::GROUP
+        && request.resource == "strikes"
+        && machine_of(user).is_some_and(|machine| own_strike(machine, request).is_ok())
+}
+
 /// Admission checks whose status is updated.
 fn own_strike(node: &str, request: &RequestInfo) -> Result<(), String> {
     match (request.subresource.as_str(), request.verb.as_str()) {

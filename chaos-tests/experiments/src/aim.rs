@@ -7,8 +7,7 @@ use balsa_faults::{Action, Effect, Traffic};
 use balsa_machinery::selector::Selector;
 use ipnet::IpNet;
 use k8s_openapi::api::core::v1::{Pod, Service};
-use rand::SeedableRng;
-use rand::rngs::StdRng;
+
 use rand::seq::SliceRandom;
 
 use crate::api::fault::{Fault, Labels, Targets};
@@ -55,10 +54,9 @@ impl Field {
         Self { pods, services }
     }
 
-    /// Faults with the same time and selection choose the same pods.
     pub fn aim(&self, fault: &Fault, seed: u32) -> Result<Aimed<'_>> {
         let (targets, mut victims) = (&fault.targets, self.selected(&fault.targets));
-        let mut random = StdRng::seed_from_u64((fault.at.as_millis() as u64) << 32 | u64::from(seed));
+        let mut random = fault.random(seed);
         victims.shuffle(&mut random);
         let of_share = targets.share.map(|share| share.of(victims.len() as u64) as usize);
         victims.truncate(of_share.or(targets.count.map(usize::from)).unwrap_or(usize::MAX));
@@ -135,7 +133,7 @@ impl Field {
         effect: &Effect,
     ) -> Vec<Shot<'a>> {
         let arrivals =
-            |senders| Traffic { incoming: true, outgoing: false, peers: Some(self.addresses(senders)) };
+            |senders| Traffic { incoming: true, peers: Some(self.addresses(senders)), ..Traffic::default() };
         let sides = [
             traffic.incoming.then(|| (victims, arrivals(peers))),
             (traffic.outgoing && !(traffic.incoming && victims == peers)).then(|| (peers, arrivals(victims))),
@@ -207,14 +205,16 @@ impl Candidate {
             |containers: &[String]| Shot { pod: self, containers: containers.to_vec(), task: task.clone() };
         Ok(match task {
             Task::Kill {} | Task::Hold(Action::Pause {}) => vec![shot(chosen)],
-            Task::Hold(_) | Task::Client(_) | Task::Probe { .. } => {
-                chosen.chunks(1).take(named.len().max(1)).map(shot).collect()
-            }
+            _ => chosen.chunks(1).take(named.len().max(1)).map(shot).collect(),
         })
     }
 }
 
 fn names(pods: &[&Candidate]) -> String {
-    let more = (pods.len() > NAMES_SHOWN).then(|| format!("and {} more", pods.len() - NAMES_SHOWN));
-    Vec::from_iter(pods.iter().take(NAMES_SHOWN).map(|pod| pod.name.clone()).chain(more)).join(", ")
+    listing(pods.iter().map(|pod| &pod.name))
+}
+
+pub fn listing<'a>(names: impl ExactSizeIterator<Item = &'a String>) -> String {
+    let more = (names.len() > NAMES_SHOWN).then(|| format!("and {} more", names.len() - NAMES_SHOWN));
+    Vec::from_iter(names.take(NAMES_SHOWN).cloned().chain(more)).join(", ")
 }

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use balsa_chaos_engine::history::History;
 use balsa_chaos_engine::history::series::Series;
-use balsa_chaos_engine::properties::Check;
+use balsa_chaos_engine::properties::{Check, Property};
 use balsa_chaos_engine::report::Verdict;
 use balsa_chaos_engine::report::verdict::Counts;
 
-use crate::api::expectation::{Expectation, Terms};
+use crate::api::expectation::{Expectation, Subject, Terms};
 use crate::api::experiment::{FaultStatus, Observed, Spec, Status, unix_ms};
 
 pub fn verdict(spec: &Spec, status: &Status) -> Verdict {
@@ -22,7 +22,7 @@ pub fn verdict(spec: &Spec, status: &Status) -> Verdict {
     for fault in status.faults.iter().filter(|fault| fault.start_time.is_some()) {
         struck(fault, checks.entry("faults_struck").or_default());
     }
-    for (expectation, Observed { series, .. }) in judged(spec, status) {
+    for (expectation, Observed { series, findings, note, .. }) in judged(spec, status) {
         let (kind, title) = expectation.title();
         let check = checks.entry(kind).or_default();
         check.looked_at = check.looked_at.saturating_add(series.count() as usize);
@@ -31,6 +31,19 @@ pub fn verdict(spec: &Spec, status: &Status) -> Verdict {
         match expectation.recovers_within() {
             Some(within) => recovered(&title, series, (status, within), check),
             None => available(&title, series, &expectation.terms, check),
+        }
+        check.notes.extend((!note.is_empty()).then(|| note.clone()));
+        check.undecided.extend(
+            (matches!(expectation.subject, Subject::Store) && findings.is_empty())
+                .then(|| "the history was not judged".to_owned()),
+        );
+        for (name, finding) in findings {
+            let Ok(property) = Property::try_from(name.clone()) else { continue };
+            let check = checks.entry(property.name()).or_insert(Check {
+                undecided: finding.undecided.clone(),
+                ..Check::looked_at(finding.looked_at)
+            });
+            finding.violations.iter().for_each(|text| check.violated(text.clone(), Vec::new()));
         }
     }
     Verdict { operations, ..Verdict::of(&History::default(), checks) }

@@ -21,13 +21,9 @@ impl Process {
                 Path::new(ROOT).join(group.controllers.first().map_or("", String::as_str)).join(below);
             folder.is_dir().then_some((group.controllers, folder))
         });
-        let process = Self { pid, cgroups: own.collect() };
+        let process = Self { cgroups: own.collect(), ..Self::find(pid)? };
         ensure!(!id.is_empty() && !process.cgroups.is_empty(), "the container has no cgroup of its own");
         Ok(process)
-    }
-
-    pub(crate) fn is_alive(&self) -> bool {
-        Path::new(&format!("/proc/{}", self.pid)).exists()
     }
 
     pub(crate) fn cgroup(&self, controller: &str) -> Result<&Path> {

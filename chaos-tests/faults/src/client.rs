@@ -2,9 +2,9 @@
 //!
 //! They live only in its memory, and each lasts as long as its [`Armed`] guard.
 
-use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -21,6 +21,8 @@ pub struct ClientFault {
     pub effect: ClientEffect,
     /// Plurals, with or without their group.
     pub resources: Vec<String>,
+    /// Requests in other namespaces pass.
+    pub namespace: Option<String>,
     /// So many requests pass before the first is struck.
     pub after: u64,
     pub times: Option<u64>,
@@ -31,6 +33,10 @@ pub struct ClientFault {
 #[serde(rename_all = "camelCase")]
 pub enum ClientEffect {
     StalledWatch,
+    /// From one write on, the watches of its resource stand still.
+    StaleCache,
+    /// Watches stand still, and other requests get no answer.
+    Unreachable,
     StaleList,
     Gone,
     Conflict,
@@ -48,6 +54,8 @@ pub struct InForce {
     pub fault: ClientFault,
     /// The store's revision when the fault was ordered.
     pub revision: u64,
+    /// The group and the resource that [`ClientEffect::StaleCache`] has struck.
+    stale: OnceLock<(String, String)>,
     seen: AtomicU64,
     struck: AtomicU64,
 }
@@ -62,13 +70,15 @@ pub struct Armed {
 pub struct Tap {
     all: watch::Receiver<Vec<Arc<InForce>>>,
     user: String,
+    namespace: String,
     group: String,
     resource: String,
 }
 
 impl ClientFaults {
     pub fn arm(&self, fault: ClientFault, revision: u64) -> Armed {
-        let own = Arc::new(InForce { fault, revision, seen: 0.into(), struck: 0.into() });
+        let own =
+            Arc::new(InForce { fault, revision, stale: OnceLock::new(), seen: 0.into(), struck: 0.into() });
         self.0.send_modify(|all| all.push(own.clone()));
         Armed { all: self.clone(), own }
     }
@@ -77,10 +87,11 @@ impl ClientFaults {
         self.0.borrow().iter().any(|one| one.fault.user == user)
     }
 
-    pub fn tap(&self, user: &str, (group, resource): (&str, &str)) -> Tap {
+    pub fn tap(&self, user: &str, (group, resource): (&str, &str), namespace: &str) -> Tap {
         Tap {
             all: self.0.subscribe(),
             user: user.to_owned(),
+            namespace: namespace.to_owned(),
             group: group.to_owned(),
             resource: resource.to_owned(),
         }
@@ -102,6 +113,8 @@ impl Armed {
         let unit = match self.own.fault.effect {
             ClientEffect::StalledWatch => "watches held events back",
             ClientEffect::StaleList => "lists were stale",
+            ClientEffect::StaleCache => "writes hidden from the cache",
+            ClientEffect::Unreachable => "requests held",
             ClientEffect::Gone => "watches ended",
             ClientEffect::Conflict | ClientEffect::TooManyRequests => "requests refused",
             ClientEffect::Slow => "requests delayed",
@@ -123,10 +136,19 @@ impl Tap {
             *name == self.resource || name.split_once('.') == Some((&self.resource, &self.group))
         };
         let covers = |names: &[String]| {
-            names.iter().any(is_named) || (names.is_empty() && !BACKGROUND.contains(&self.resource.as_str()))
+            names.iter().any(is_named)
+                || (names.is_empty()
+                    && (effect == ClientEffect::Unreachable || !BACKGROUND.contains(&self.resource.as_str())))
         };
         let applies = |one: &&Arc<InForce>| {
-            one.fault.effect == effect && one.fault.user == self.user && covers(&one.fault.resources)
+            one.fault.effect == effect
+                && one.fault.user == self.user
+                && covers(&one.fault.resources)
+                && one
+                    .fault
+                    .namespace
+                    .as_ref()
+                    .is_none_or(|only| self.namespace.is_empty() || *only == self.namespace)
         };
         self.all.borrow().iter().filter(applies).cloned().collect()
     }
@@ -136,6 +158,19 @@ impl Tap {
         let mut found = self.find(effect);
         found.retain(|one| one.strikes());
         found.pop()
+    }
+
+    /// Counts a write before it is applied, so that its event cannot escape.
+    pub fn hide_write(&self) {
+        for one in self.find(ClientEffect::StaleCache).into_iter().filter(|one| one.strikes()) {
+            one.stale.get_or_init(|| (self.group.clone(), self.resource.clone()));
+        }
+    }
+
+    pub fn is_cache_stale(&self) -> bool {
+        let is_own =
+            |(group, resource): &(String, String)| *group == self.group && *resource == self.resource;
+        self.find(ClientEffect::StaleCache).iter().any(|one| one.stale.get().is_some_and(is_own))
     }
 
     /// Whether the user has made its last write, and is about to be killed.

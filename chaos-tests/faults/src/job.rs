@@ -7,6 +7,9 @@ use anyhow::Result;
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
+/// They lie above the ports that Linux assigns by default.
+pub const SPARED_CLIENT_PORTS: std::ops::Range<u16> = 62_000..64_000;
+
 /// It is stored as JSON, and a later release may have to undo it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Job {
@@ -14,15 +17,19 @@ pub struct Job {
     pub id: u64,
     pub length: Duration,
     pub action: Action,
-    pub network_namespace: PathBuf,
+    /// `None` means the machine's own.
+    pub network_namespace: Option<PathBuf>,
     pub has_ipv6: bool,
-    /// The fault applies to their cgroups, and ends when the first of them does. There is at least one.
+    /// The fault applies to them or their cgroups, and ends when the first of them does. Only a machine's network fault has none.
     pub processes: Vec<Process>,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Process {
     pub pid: i32,
+    /// In clock ticks since the boot.
+    #[serde(default)]
+    pub(crate) started: u64,
     /// Its cgroups, each with the controllers of its hierarchy. That of cgroup v2 has none.
     pub(crate) cgroups: Vec<(Vec<String>, PathBuf)>,
 }
@@ -31,6 +38,7 @@ pub struct Process {
 #[serde(rename_all = "camelCase")]
 pub enum Action {
     Pause {},
+    Suspend {},
     Network {
         traffic: Traffic,
         effect: Effect,
@@ -48,12 +56,19 @@ pub enum Action {
     },
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Traffic {
     pub incoming: bool,
     pub outgoing: bool,
     /// `None` means all peers. Loopback is never struck.
     pub peers: Option<Vec<IpNet>>,
+    /// If there are any, only packets from these hardware addresses are struck.
+    pub senders: Vec<u64>,
+    /// Only packets to this TCP port are struck.
+    pub port: Option<u16>,
+    /// Connections from [`SPARED_CLIENT_PORTS`] to these ports are not struck.
+    pub spared: Vec<u16>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -63,6 +78,8 @@ pub enum Effect {
     Drop {
         share: f64,
     },
+    /// Resets incoming TCP connections.
+    Refuse {},
     Delay {
         latency: Duration,
         jitter: Duration,
@@ -89,6 +106,14 @@ impl Evidence {
     pub fn new(count: u64, unit: &str) -> Self {
         Self { count, unit: unit.to_owned() }
     }
+}
+
+/// Reads `20%` as 0.2. Without the sign, 1 could mean all or a hundredth.
+pub fn percent(text: &str) -> Result<f64, String> {
+    let number =
+        text.trim().strip_suffix('%').and_then(|number| number.trim().replace(',', ".").parse::<f64>().ok());
+    let share = number.filter(|number| (0.0..=100.0).contains(number)).map(|number| number / 100.0);
+    share.ok_or_else(|| format!("{text:?} is not a share from 0% to 100%, with its percent sign"))
 }
 
 /// A fault that is in force.

@@ -1,4 +1,4 @@
-//! Injects a fault into a network namespace or a cgroup, counts what it strikes, and undoes it. [`client`] has the faults of API clients.
+//! Injects a fault into a network namespace, a cgroup or a process, counts what it strikes, and undoes it. [`client`] has the faults of API clients.
 //!
 //! A [`Job`] is written to disk, and a process of its own then holds the fault ([`holder`]). All calls block.
 //!
@@ -6,7 +6,7 @@
 //! |---|---|
 //! | nothing | the holder, at the deadline on the monotonic clock |
 //! | the holder's parent | the holder, at once |
-//! | the holder | the parent, with [`holder::recover`] |
+//! | the holder | the parent, with [`holder::recover`]; or a guard process, if the fault has stopped the parent |
 //! | both | the kernel, except for a pause; the next [`holder::recover`] ends that and removes the idle rules |
 
 mod cgroup;
@@ -16,10 +16,15 @@ mod fill;
 pub mod holder;
 mod job;
 pub mod namespace;
+mod netem;
 mod network;
 mod pause;
 mod pressure;
+mod process;
 mod queue;
 mod rules;
+pub mod shape;
+mod suspend;
+pub mod unattended;
 
-pub use job::{Action, Effect, Evidence, Job, Process, Traffic};
+pub use job::{Action, Effect, Evidence, Job, Process, SPARED_CLIENT_PORTS, Traffic, percent};

@@ -9,6 +9,8 @@ use anyhow::{Context, Result, anyhow, ensure};
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, setns};
 
+use crate::job::Job;
+
 /// Returns `None` if the namespace is gone. Sockets and child processes of `work` belong to the namespace.
 pub fn within<T: Send>(path: &Path, work: impl FnOnce() -> Result<T> + Send) -> Result<Option<T>> {
     let file = match File::open(path) {
@@ -24,4 +26,11 @@ pub fn within<T: Send>(path: &Path, work: impl FnOnce() -> Result<T> + Send) -> 
         entered => entered.context("enter the network namespace").and_then(|()| work()).map(Some),
     };
     std::thread::scope(|scope| scope.spawn(enter).join()).map_err(|_| anyhow!("a thread panicked"))?
+}
+
+pub(crate) fn of_job<T: Send>(job: &Job, work: impl FnOnce() -> Result<T> + Send) -> Result<Option<T>> {
+    match &job.network_namespace {
+        Some(path) => within(path, work),
+        None => work().map(Some),
+    }
 }

@@ -39,7 +39,7 @@ impl Queue {
     pub fn open(effect: Effect) -> Result<Self> {
         let mut socket = nfq::Queue::open().context("open a netfilter socket")?;
         let number = NUMBERS.into_iter().find(|number| socket.bind(*number).is_ok());
-        let number = number.context("no packet queue is free: a pod takes 8 network faults at once, and the kernel needs nfnetlink_queue")?;
+        let number = number.context("no packet queue is free: a pod or machine takes 8 network faults at once, and the kernel needs nfnetlink_queue")?;
         let (is_delay, is_dns) =
             (matches!(effect, Effect::Delay { .. }), matches!(effect, Effect::FailDns { .. }));
         socket.set_copy_range(number, if is_dns { DNS_BYTES } else { HEAD_BYTES })?;
@@ -106,7 +106,7 @@ impl Queue {
                 *idle_at = due + Duration::from_secs_f64(sending);
                 (due, due > now)
             }
-            Effect::Drop { .. } | Effect::Limit { .. } => {
+            Effect::Drop { .. } | Effect::Refuse {} | Effect::Limit { .. } => {
                 packet.set_verdict(Verdict::Drop);
                 (now, true)
             }

@@ -11,12 +11,13 @@ use anyhow::{Context, Result, ensure};
 use ipnet::IpNet;
 use serde_json::Value;
 
-use crate::job::{Job, Traffic};
+use crate::job::{Job, SPARED_CLIENT_PORTS, Traffic};
 
 /// The holder normally ends the fault first.
 const KERNEL_GRACE: Duration = Duration::from_secs(1);
 /// Before iptables' mangle table, which has -150.
 const PRIORITY: i32 = -160;
+const TUNNELS: [&str; 4] = ["vxlan", "wireguard", "ipip", "geneve"];
 
 /// `statements` are those for incoming and for outgoing packets.
 pub fn add(job: &Job, traffic: &Traffic, statements: [&str; 2]) -> Result<()> {
@@ -24,14 +25,22 @@ pub fn add(job: &Job, traffic: &Traffic, statements: [&str; 2]) -> Result<()> {
     let mut table = format!(
         "counter hits {{}}\nset live {{ type nf_proto; timeout {seconds}s; elements = {{ ipv4, ipv6 }} }}\n"
     );
+    let narrowed = narrowed(traffic);
     let ways =
         [(traffic.incoming, "prerouting", "iif", "saddr"), (traffic.outgoing, "postrouting", "oif", "daddr")];
     for ((_, hook, link, peer), statement) in ways.into_iter().zip(statements).filter(|(way, _)| way.0) {
         table += &format!("chain {hook} {{\ntype filter hook {hook} priority {PRIORITY}\n{link} lo accept\n");
         // ARP is not struck either.
         table += "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept\n";
+        if job.network_namespace.is_none() {
+            // A packet of the pod network is struck once, while it is encapsulated.
+            table.extend(TUNNELS.map(|kind| format!("meta {link}kind \"{kind}\" accept\n")));
+        }
+        table += &exceptions(traffic);
         table.extend(
-            matches(traffic, peer).iter().map(|peers| format!("meta nfproto @live {peers} {statement}\n")),
+            matches(traffic, peer)
+                .iter()
+                .map(|peers| format!("meta nfproto @live {narrowed}{peers} {statement}\n")),
         );
         table += "}\n";
     }
@@ -39,6 +48,21 @@ pub fn add(job: &Job, traffic: &Traffic, statements: [&str; 2]) -> Result<()> {
     writeln!(file, "table inet {} {{\n{table}}}", name(job))?;
     file.rewind()?;
     run(Command::new("nft").args(["-f", "-"]).stdin(Stdio::from(file))).map(drop)
+}
+
+fn exceptions(traffic: &Traffic) -> String {
+    let clients = format!("{}-{}", SPARED_CLIENT_PORTS.start, SPARED_CLIENT_PORTS.end - 1);
+    let both_ways = |port| {
+        format!("tcp sport {clients} tcp dport {port} accept\ntcp sport {port} tcp dport {clients} accept\n")
+    };
+    traffic.spared.iter().map(both_ways).collect()
+}
+
+fn narrowed(traffic: &Traffic) -> String {
+    let address = |sender: &u64| sender.to_be_bytes().map(|byte| format!("{byte:02x}"))[2..].join(":");
+    let senders = Vec::from_iter(traffic.senders.iter().map(address)).join(", ");
+    let senders = (!senders.is_empty()).then(|| format!("ether saddr {{ {senders} }} "));
+    senders.into_iter().chain(traffic.port.map(|port| format!("tcp dport {port} "))).collect()
 }
 
 fn matches(traffic: &Traffic, field: &str) -> Vec<String> {
@@ -82,12 +106,7 @@ pub fn remove(job: &Job) -> Result<()> {
 
 pub fn remove_queue(job: &Job) -> Result<()> {
     for program in iptables(job) {
-        let listed = match mangle(program, "-S") {
-            Err(error) if error.downcast_ref().map(std::io::Error::kind) == Some(ErrorKind::NotFound) => {
-                continue;
-            }
-            listed => listed?,
-        };
+        let listed = unless_missing(mangle(program, "-S"))?.unwrap_or_default();
         // A pod with NET_ADMIN can write rules too, so only numbers are taken from the list.
         for line in listed.lines().filter(|line| line.contains(&name(job))) {
             let word_after = |flag| line.split(' ').skip_while(|word| *word != flag).nth(1);
@@ -129,7 +148,15 @@ fn nft(line: &str) -> Result<String> {
     run(Command::new("nft").args(["--json", line]))
 }
 
-fn run(command: &mut Command) -> Result<String> {
+/// Returns `None` if the program is not installed.
+pub fn unless_missing(output: Result<String>) -> Result<Option<String>> {
+    match output {
+        Err(error) if error.downcast_ref().map(std::io::Error::kind) == Some(ErrorKind::NotFound) => Ok(None),
+        output => output.map(Some),
+    }
+}
+
+pub fn run(command: &mut Command) -> Result<String> {
     let program = command.get_program().display().to_string();
     let output = command.output().with_context(|| format!("start {program} (install it on the node)"))?;
     ensure!(

@@ -12,7 +12,8 @@ use balsa_chaos_engine::report::verdict::{Demands, Ending};
 use balsa_chaos_engine::report::{self, Verdict};
 use balsa_lab::Target;
 use balsa_lab::disk::{ForgetfulDisk, Metadata, Survivors, Trouble};
-use balsa_lab::scenario::run::{Options, run};
+use balsa_lab::scenario::extras::Extras;
+use balsa_lab::scenario::run::{Options, run_with};
 use balsa_lab::scenario::{Scenario, find};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
@@ -52,6 +53,27 @@ fn certificates_are_renewed_and_a_member_is_replaced_while_clients_go_on() {
     assert!(verdict.operations.ok > 100, "too few operations to prove anything: {}", verdict.text());
 }
 
+#[test]
+fn a_delay_slows_every_write_until_it_is_healed() {
+    let runs = tempfile::tempdir().unwrap();
+    let scenario = Scenario::parse(&find("slow-network").unwrap()).unwrap();
+    let history = run_once(&scenario, runs.path());
+    let verdict = judge(&scenario, &history);
+    assert_eq!(verdict.ending, Ending::Ok, "{}", verdict.text());
+    let [delay, loss] = &history.faults[..] else { panic!("{:?}", history.faults) };
+    assert_eq!([&delay.verb, &loss.verb], ["delay", "loss"]);
+    let quickest_us = |from, until| {
+        let puts = history.operations.iter().filter(|one| matches!(one.reply(), Some(Reply::Put)));
+        puts.filter(|one| from < one.call_us && one.return_us < until)
+            .map(|one| one.return_us - one.call_us)
+            .min()
+            .unwrap()
+    };
+    // The record includes the time to inject and to undo.
+    assert!(quickest_us(delay.from_us + 1_500_000, delay.until_us - 1_000_000) >= 150_000);
+    assert!(quickest_us(delay.until_us, u64::MAX) < 150_000);
+}
+
 fn ends_well(name: &str) -> Verdict {
     let runs = tempfile::tempdir().expect("a temporary folder");
     let scenario =
@@ -74,7 +96,8 @@ fn run_once(scenario: &Scenario, runs: &Path) -> History {
         folder,
         progress: |line| eprintln!("{line}"),
     };
-    run(scenario, &options).expect("the run itself goes well")
+    let extras = find(&scenario.name).and_then(|text| Extras::parse(&text)).expect("it is in the library");
+    run_with(scenario, &extras, &options).expect("the run itself goes well")
 }
 
 fn judge(scenario: &Scenario, history: &History) -> Verdict {

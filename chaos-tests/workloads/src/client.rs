@@ -3,6 +3,9 @@
 //! It connects before it asks, so that a member that is not there costs no `Unknown`: nothing was sent. After an error
 //! it connects anew, as the old connection may lead to a member that is paused or cut off.
 
+use std::io::ErrorKind;
+use std::net::IpAddr;
+use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -15,13 +18,17 @@ use balsa_wire::etcd::etcdserverpb::{
 use balsa_wire::etcd::v3lockpb::lock_client::LockClient;
 use balsa_wire::etcd::v3lockpb::{LockRequest, UnlockRequest};
 use bytes::Bytes;
+use hyper_util::rt::TokioIo;
+use tokio::net::{TcpSocket, TcpStream};
 use tonic::body::Body;
 use tonic::client::GrpcService;
 use tonic::codegen::StdError;
-use tonic::transport::{Channel, ClientTlsConfig, Endpoint};
+use tonic::transport::{Channel, ClientTlsConfig, Endpoint, Uri};
 use tonic::{Code, Status};
 
 use super::wire;
+
+const PORT_TRIES: usize = 8;
 
 /// Name and client URL of a member, and what it takes to be let in.
 #[derive(Clone, Debug)]
@@ -34,17 +41,53 @@ pub struct MemberEndpoint {
 impl MemberEndpoint {
     /// A connection, made before it is returned.
     pub async fn connect(&self, timeout: Duration) -> Result<Channel> {
+        self.connect_from(&(0..0), timeout).await
+    }
+
+    pub(crate) async fn connect_from(&self, ports: &Range<u16>, timeout: Duration) -> Result<Channel> {
         let url = &self.url;
         let mut endpoint =
             Endpoint::from_shared(url.clone()).context("parse the endpoint")?.connect_timeout(timeout);
         if let Some(tls) = &self.tls {
             endpoint = endpoint.tls_config(tls.clone()).context("use the certificates")?;
         }
-        tokio::time::timeout(timeout, endpoint.connect())
+        let connecting = async {
+            if ports.is_empty() {
+                return endpoint.connect().await;
+            }
+            let ports = ports.clone();
+            endpoint.connect_with_connector(tower::service_fn(move |uri| dial(uri, ports.clone()))).await
+        };
+        tokio::time::timeout(timeout, connecting)
             .await
             .with_context(|| format!("connect to {url}: not within {timeout:?}"))?
             .with_context(|| format!("connect to {url}"))
     }
+}
+
+async fn dial(uri: Uri, ports: Range<u16>) -> Result<TokioIo<TcpStream>> {
+    let authority = uri.authority().context("the URL has no host")?;
+    let peer =
+        tokio::net::lookup_host(authority.as_str()).await?.next().context("the host has no address")?;
+    for _ in 0..PORT_TRIES {
+        let (socket, any) = if peer.is_ipv4() {
+            (TcpSocket::new_v4()?, IpAddr::from([0_u8; 4]))
+        } else {
+            (TcpSocket::new_v6()?, IpAddr::from([0_u8; 16]))
+        };
+        socket.set_reuseaddr(true)?;
+        socket.set_nodelay(true)?;
+        match async {
+            socket.bind((any, rand::random_range(ports.clone())).into())?;
+            socket.connect(peer).await
+        }
+        .await
+        {
+            Err(error) if matches!(error.kind(), ErrorKind::AddrInUse | ErrorKind::AddrNotAvailable) => {}
+            connected => return Ok(TokioIo::new(connected?)),
+        }
+    }
+    anyhow::bail!("no port of {ports:?} is free")
 }
 
 pub struct Client {
@@ -80,11 +123,16 @@ impl Client {
     /// The same, for a request that may take its time.
     pub async fn run_within(&mut self, timeout: Duration, request: Request) -> Option<Operation> {
         let channel = self.channel().await?;
+        let mut sent = request.clone();
+        self.recorder.space().add_prefix(&mut sent);
         let call_us = self.recorder.now_us();
-        let answer = tokio::time::timeout(timeout, execute(channel, &request)).await;
+        let answer = tokio::time::timeout(timeout, execute(channel, &sent)).await;
         let return_us = self.recorder.now_us();
         let outcome = match answer {
-            Ok(answer) => {
+            Ok(mut answer) => {
+                if let Ok((_, reply)) = &mut answer {
+                    self.recorder.space().strip_reply(reply);
+                }
                 if answer.as_ref().is_err_and(|status| !is_refusal(status)) {
                     self.channel = None;
                 }
@@ -109,7 +157,8 @@ impl Client {
 
     async fn channel(&mut self) -> Option<Channel> {
         if self.channel.is_none() {
-            self.channel = self.member.connect(self.timeout).await.ok();
+            self.channel =
+                self.member.connect_from(&self.recorder.space().client_ports, self.timeout).await.ok();
         }
         self.channel.clone()
     }

@@ -53,7 +53,7 @@ async fn run(lease: Lease, mut client: Client, mut random: StdRng, context: Cont
     let mut turn = 0;
     while context.pause(Duration::from_millis(random.random_range(10..200))).await {
         turn += 1;
-        let id = lease_id(client.number(), turn);
+        let id = lease_id(&client, turn);
         let grant = Request::LeaseGrant { id, ttl_seconds: i64::from(lease.ttl_seconds) };
         let Some(ttl) = client.run(grant).await.and_then(|grant| granted(&grant)) else { continue };
         let keys: Vec<String> = (0..lease.keys).map(|key| format!("lease/{id}/{key}")).collect();

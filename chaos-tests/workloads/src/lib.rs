@@ -6,6 +6,7 @@
 pub mod append;
 pub mod client;
 pub mod duration;
+pub mod finals;
 pub mod lease;
 pub mod lock;
 pub mod register;
@@ -50,8 +51,8 @@ pub struct Context {
 }
 
 /// No other client's, and not 0: leases of one run.
-fn lease_id(client: u32, turn: i64) -> i64 {
-    (i64::from(client) + 1) * 1_000_000 + turn
+fn lease_id(client: &Client, turn: i64) -> i64 {
+    client.recorder().space().lease_offset + (i64::from(client.number()) + 1) * 1_000_000 + turn
 }
 
 /// Time to think between two requests of one client.

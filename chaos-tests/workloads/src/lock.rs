@@ -110,7 +110,7 @@ impl Worker {
         let mut turn = 0;
         while self.context.pause(Duration::from_millis(self.random.random_range(5..100))).await {
             turn += 1;
-            let lease = lease_id(self.client.number(), turn);
+            let lease = lease_id(&self.client, turn);
             let slot = self.random.random_range(0..self.lock.locks);
             if let Some(held) = self.acquire(lease, slot).await {
                 self.hold(held).await;

@@ -140,7 +140,7 @@ async fn choose_start(client: &mut Client, random: &mut StdRng) -> Option<i64> {
     let now = Request::Get { key: PREFIX.to_owned(), serializable: false };
     let revision = client.run(now).await?.revision()?;
     let back = random.random_range(0..=PAST_MAX) + if random.random_bool(0.2) { FAR_PAST } else { 0 };
-    Some((revision + 1 - back).max(1))
+    Some((revision + 1 - back).max(client.recorder().space().revision + 1))
 }
 
 async fn compact(every: Duration, keep: i64, mut client: Client, context: Context) {

@@ -27,11 +27,7 @@ pub struct Told {
 
 /// All keys below `prefix` (all keys of the store if it is empty), from `next_revision` on; 0: from now on.
 pub fn create(prefix: &str, next_revision: i64, prev_kv: bool) -> WatchRequest {
-    let (key, range_end) = if prefix.is_empty() {
-        (vec![0], vec![0])
-    } else {
-        (prefix.as_bytes().to_vec(), wire::prefix_end(prefix))
-    };
+    let (key, range_end) = wire::bounds(prefix);
     let create = WatchCreateRequest {
         key: key.into(),
         range_end: range_end.into(),

@@ -59,7 +59,8 @@ impl Watcher {
     }
 
     async fn stream(&mut self, context: &Context, member: &MemberEndpoint, until: Option<Instant>) -> End {
-        let channel = match member.connect(context.timeout).await {
+        let space = context.recorder.space();
+        let channel = match member.connect_from(&space.client_ports, context.timeout).await {
             Ok(channel) => channel,
             Err(error) => return End::Broken(format!("{error:#}")),
         };
@@ -67,7 +68,13 @@ impl Watcher {
         let asked = WatchSight::Asked { start_revision: self.next_revision, prev_kv: self.prev_kv };
         self.record(context, member, 0, asked).await;
         // The channel is new and empty, and its receiver is held here.
-        let _ = requests.send(watch_stream::create(&self.prefix, self.next_revision, self.prev_kv)).await;
+        let _ = requests
+            .send(watch_stream::create(
+                &(space.prefix.clone() + &self.prefix),
+                self.next_revision,
+                self.prev_kv,
+            ))
+            .await;
         let mut client = WatchClient::new(channel);
         let opening = tokio::time::timeout(SILENCE_MAX, client.watch(ReceiverStream::new(inbox))).await;
         match opening {
@@ -129,7 +136,12 @@ impl Watcher {
         answer: WatchResponse,
     ) -> Option<End> {
         let told = watch_stream::read(answer, &mut self.next_revision);
-        if let Some(sight) = told.sight {
+        if let Some(mut sight) = told.sight {
+            if let WatchSight::Events(events) = &mut sight {
+                context.recorder.space().strip_all(
+                    events.iter_mut().flat_map(|event| event.prev.iter_mut().chain([&mut event.kv])),
+                );
+            }
             self.record(context, member, told.revision, sight).await;
         }
         told.end

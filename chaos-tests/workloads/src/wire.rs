@@ -17,6 +17,11 @@ pub fn prefix_end(prefix: &str) -> Vec<u8> {
     end
 }
 
+/// The range of the keys with this prefix, which may be empty.
+pub fn bounds(prefix: &str) -> (Vec<u8>, Vec<u8>) {
+    if prefix.is_empty() { (vec![0], vec![0]) } else { (prefix.as_bytes().to_vec(), prefix_end(prefix)) }
+}
+
 pub fn get(key: &str, serializable: bool) -> RangeRequest {
     RangeRequest { key: key.as_bytes().to_vec().into(), serializable, ..RangeRequest::default() }
 }

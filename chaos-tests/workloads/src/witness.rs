@@ -23,7 +23,7 @@ pub fn start(context: &Context, clients: &mut JoinSet<()>) {
             client: CLIENT,
             watch: watch_number(0),
             prefix: String::new(),
-            next_revision: 1,
+            next_revision: context.recorder.space().revision + 1,
             prev_kv: false,
             members: context.members.clone(),
         };

@@ -69,6 +69,11 @@ impl ClusterFlags {
         self.namespace.as_deref()
     }
 
+    /// Removes the value of `--as`, for a command that gives it another meaning.
+    pub fn take_user(&mut self) -> Option<String> {
+        self.impersonate.take()
+    }
+
     pub async fn connect(&self) -> Result<Cluster> {
         let kubeconfig = self.read().context("read the kubeconfig (set KUBECONFIG, or give --kubeconfig)")?;
         let mut config =

@@ -132,6 +132,14 @@ pub fn selector(object: &Value) -> Option<String> {
     Some(Selector::try_from(parsed).ok()?.to_string()).filter(|selector| !selector.is_empty())
 }
 
+/// Says how many pods of a workload are ready, unless all are.
+pub fn unready_pods(workload: &Value) -> Option<String> {
+    let status = &workload["status"];
+    let wanted = workload["spec"]["replicas"].as_u64().or(status["desiredNumberScheduled"].as_u64())?;
+    let ready = status["readyReplicas"].as_u64().or(status["numberReady"].as_u64()).unwrap_or(0);
+    (ready < wanted).then(|| format!("{ready} of {wanted} pods are ready"))
+}
+
 pub fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }

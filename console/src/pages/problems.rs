@@ -79,16 +79,12 @@ fn node(node: &Value) -> Option<Problem> {
 }
 
 fn workload(workload: &Value) -> Option<Problem> {
-    let status = &workload["status"];
     if let Some(message) =
         condition(workload, "ReplicaFailure", "True").or(condition(workload, "Progressing", "False"))
     {
         return Some((message.to_owned(), "Check its last change", "versions"));
     }
-    let wanted = workload["spec"]["replicas"].as_u64().or(status["desiredNumberScheduled"].as_u64())?;
-    let ready = status["readyReplicas"].as_u64().or(status["numberReady"].as_u64()).unwrap_or(0);
-    (ready < wanted)
-        .then(|| (format!("{ready} of {wanted} pods are ready"), "Check its last change", "versions"))
+    Some((balsa_history::resources::unready_pods(workload)?, "Check its last change", "versions"))
 }
 
 fn job(job: &Value) -> Option<Problem> {

@@ -166,7 +166,7 @@ fn sort(change: &Change) -> Option<Sort> {
         containers.filter_map(|container| container["restartCount"].as_u64()).sum::<u64>()
     };
     match (change.object.kind.as_str(), change.change_type) {
-        ("Pod", _) if change.origin.actor == "chaos-controller" => Some(FAULT),
+        ("Pod" | "Node", _) if change.origin.actor == "chaos-controller" => Some(FAULT),
         ("Pod", ChangeType::Created) => Some(CREATED),
         ("Pod", ChangeType::Deleted) => Some(DELETED),
         ("Pod", _) if restarts(after) > restarts(before) => Some(RESTART),

@@ -49,7 +49,7 @@ start() {
 
 start_cluster() {
   local line
-  start m1 up
+  start m1 up "$@"
   read -ra line < <(on m1 "$BALSA" token create | grep -oP 'balsa \Kjoin .*--token.*')
   start w1 "${line[@]}"
 }

@@ -1,11 +1,8 @@
 #!/bin/bash
 # Follows docs/how-to/experiments.md, but with the machine's etcd in place of its image.
-etcd=$(command -v etcd) volumes='' mounts='' number=0
-for file in "$etcd" $(ldd "$etcd" | grep -o '/[^ ]*'); do
-  number=$((number + 1))
-  volumes+="{name: f$number, hostPath: {path: $file}}, " mounts+="{name: f$number, mountPath: $file, readOnly: true}, "
-done
-sed "s|image: .*/etcd:.*|image: balsa.local/busybox:1|; s|- etcd$|- $etcd|; s|volumes: \[|&$volumes|; s|volumeMounts: \[|&$mounts|" "$ROOT/examples/chaos/etcd.yaml" | kubectl apply -f -
+host_program etcd
+# shellcheck disable=SC2154
+sed "s|image: .*/etcd:.*|image: balsa.local/busybox:1|; s|- etcd$|- $program|; s|volumes: \[|&$volumes|; s|volumeMounts: \[|&$mounts|" "$ROOT/examples/chaos/etcd.yaml" | kubectl apply -f -
 kubectl rollout status statefulset/etcd
 check() { kubectl logs deployment/etcd-client | balsa chaos check -; }
 

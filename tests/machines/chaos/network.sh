@@ -1,9 +1,4 @@
 #!/bin/bash
-# Load can only lengthen a round trip, so the shortest one is compared.
-shortest() { inside "$1" "ping -qc 20 -i 0.05 $(<"${2:-web}")" | sed -n 's/.* = \([0-9]*\).*/\1/p'; }
-# Three points are five standard deviations.
-lost() { inside "$1" "ping -qc 5000 -i 0.001 -W 1 $(<"$2")" | sed -n 's/.* \([0-9]*\)% packet loss/\1/p'; }
-reaches() { inside "$1" "ping -c 1 -W 2 $(<"$2")"; }
 echoes() { inside "$1" 'cat /proc/net/snmp' | awk '/^Icmp: [0-9]/ { print $10 }'; }
 
 begin '{for: 1h, delay: {pods: {app: web}, latency: 200ms}}'

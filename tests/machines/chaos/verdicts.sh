@@ -1,14 +1,18 @@
 #!/bin/bash
 probe='from: {app: client}, timeout: 10s'
-inside web 'mkdir -p /shared/api/v1; echo "{\"data\":{\"resultType\":\"vector\",\"result\":[{}]}}" >/shared/api/v1/query'
+echo '{}' >prometheus.yaml
+prometheus --config.file prometheus.yaml --web.listen-address 10.214.0.1:9090 >prometheus.log 2>&1 &
+eventually 0 'ready to receive' cat prometheus.log
 says 'all expectations hold.*began: delay web.*ended.*OK.*command: holds.*condition: holds.*dns: holds.*http: holds.*prometheus: holds.*tcp: holds' \
   run '{for: 4s, delay: {names: [web], latency: 20ms}}' "expect: [{http: {url: web, contains: hello, $probe}}, {tcp: {address: 'web.default:80', $probe}},
-    {dns: {name: web, $probe}}, {command: {run: [test, '<b>'], $probe}}, {prometheus: {url: 'http://web/', query: 'up > 0', $probe}},
+    {dns: {name: web, $probe}}, {command: {run: [test, '<b>'], $probe}}, {prometheus: {url: 'http://10.214.0.1:9090/', query: 'vector(1 + 1) > 1', $probe}},
+    {http: {url: 'https://kubernetes/livez', $probe}},
     {condition: {resource: pods, name: web, type: Ready}}]" --out ok
 says 'test &lt;b&gt;.*<circle' cat ok/*/report.html
 says 'tests="7" failures="0" errors="0"' cat ok/*/junit.xml
 
-for wrong in 'http: {url: web/absent' 'http: {url: web, contains: bye' 'tcp: {address: "localhost:6443"' 'dns: {name: absent' 'command: {run: ["false"]'; do
+for wrong in 'http: {url: web/absent' 'http: {url: web, contains: bye' 'tcp: {address: "localhost:6443"' 'dns: {name: absent' 'command: {run: ["false"]' \
+  'prometheus: {url: "10.214.0.1:9090", query: "vector(1) > 1"'; do
   exits 2 'fails before the first fault' run '{delete: {names: [web]}}' "expect: [{$wrong, $probe}}]"
 done
 exits 1 'VIOLATED.*aborted' run '{for: 1h, pause: {names: [web]}}' 'expect: [{http: {url: web, timeout: 5s}}], abortWhen: {longestGap: 1s}' --out violated

@@ -13,6 +13,7 @@ use std::time::Instant;
 use anyhow::{Context, Result};
 use tokio::sync::mpsc;
 
+use super::key_space::KeySpace;
 use super::object::{ObjectOperation, ObjectOutcome};
 use super::operation::{Operation, Outcome};
 use super::record::{History, Record};
@@ -34,6 +35,7 @@ pub struct Recorder {
     started: Instant,
     records: mpsc::Sender<Record>,
     counters: Arc<Counters>,
+    space: Arc<KeySpace>,
 }
 
 /// The writing end: ends when the last [`Recorder`] is gone.
@@ -45,8 +47,18 @@ impl Recorder {
         let file = File::create(&path).with_context(|| format!("create {}", path.display()))?;
         let (records, inbox) = mpsc::channel(RECORDS_IN_FLIGHT);
         let writer = std::thread::spawn(move || collect(inbox, file));
-        let recorder = Self { started: Instant::now(), records, counters: Arc::default() };
+        let recorder =
+            Self { started: Instant::now(), records, counters: Arc::default(), space: Arc::default() };
         Ok((recorder, Collected(writer)))
+    }
+
+    /// The clients that record here keep to this space.
+    pub fn within(self, space: KeySpace) -> Self {
+        Self { space: Arc::new(space), ..self }
+    }
+
+    pub fn space(&self) -> &KeySpace {
+        &self.space
     }
 
     pub fn now_us(&self) -> u64 {

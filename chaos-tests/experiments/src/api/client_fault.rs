@@ -13,7 +13,8 @@ use crate::limits::LATENCY;
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ApiFault {
-    service_account: Option<String>,
+    pub service_account: Option<String>,
+    in_namespace: Option<String>,
     user: Option<String>,
     effect: ClientEffect,
     #[serde(default)]
@@ -43,12 +44,20 @@ impl ApiFault {
             latency.is_none_or(|latency| latency.0 <= LATENCY),
             "a request can be delayed by {LATENCY:?} at most"
         );
-        ensure!(body.get("pods").is_some() == fault.kills(), "`pods` and the effect `kill` go together");
         ensure!(
-            *effect != ClientEffect::StalledWatch || nth.or(*times).is_none(),
-            "`stalledWatch` holds all watches: leave out `nth` and `times`"
+            body.get("pods").or(body.get("names")).is_some() == fault.kills(),
+            "`pods` or `names` and the effect `kill` go together"
+        );
+        ensure!(
+            !matches!(effect, ClientEffect::StalledWatch | ClientEffect::Unreachable)
+                || nth.or(*times).is_none(),
+            "this effect holds all watches: leave out `nth` and `times`"
         );
         ensure!(!fault.kills() || times.is_none(), "`kill` happens once: leave out `times`");
+        ensure!(
+            *effect != ClientEffect::StaleCache || (nth.is_some() && times.is_none()),
+            "`staleCache` follows one write: give `nth`, and leave out `times`"
+        );
         Ok(fault)
     }
 
@@ -63,6 +72,7 @@ impl ApiFault {
             user: account.or(self.user.clone()).unwrap_or_default(),
             effect: self.effect,
             resources: self.resources.iter().map(|name| name.to_ascii_lowercase()).collect(),
+            namespace: self.in_namespace.clone(),
             after: self.nth.map_or(0, |nth| nth.get() - 1),
             times: self.times.map(u64::from).or(self.nth.map(|_| 1)),
             latency: self.latency.unwrap_or_default().0,

@@ -23,6 +23,8 @@ pub enum Subject {
     Probe(Probe),
     /// The controller reads it.
     State(State),
+    /// A control plane runs the lab's workloads.
+    Store,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -63,7 +65,7 @@ fn second() -> Span {
 impl Expectation {
     pub fn parse(entry: &Value) -> Result<Self> {
         let (kind, body) = only_field(entry)?;
-        let terms = Terms::deserialize(body)?;
+        let mut terms = Terms::deserialize(body)?;
         let (every, timeout) = (terms.every.0, terms.timeout.0);
         ensure!(
             PROBE_TIMES.contains(&every) && PROBE_TIMES.contains(&timeout),
@@ -77,8 +79,11 @@ impl Expectation {
         );
         let subject = match kind {
             "condition" | "recovers" => Subject::State(State::deserialize(entry)?),
+            "storeConsistency" | "store-consistency" => Subject::Store,
             _ => Subject::Probe(Probe::deserialize(entry)?),
         };
+        // Elections interrupt writes, so their gaps count only if the author sets a limit.
+        terms.succeeds = terms.succeeds.or(matches!(subject, Subject::Store).then_some(Share(0.0)));
         match &subject {
             Subject::Probe(Probe::Http { url, .. } | Probe::Prometheus { url, .. }) => drop(parse_url(url)?),
             Subject::Probe(Probe::Tcp { address }) => drop(parse_address(address)?),
@@ -94,7 +99,7 @@ impl Expectation {
                     "name a Deployment, StatefulSet, DaemonSet or ReplicaSet, such as statefulset/db",
                 )?;
             }
-            Subject::Probe(Probe::Dns { .. }) | Subject::State(State::Condition { .. }) => {}
+            Subject::Store | Subject::Probe(Probe::Dns { .. }) | Subject::State(State::Condition { .. }) => {}
         }
         Ok(Self { subject, terms })
     }
@@ -111,6 +116,7 @@ impl Expectation {
                 ("condition", format!("{type} of {resource}/{name}"))
             }
             Subject::State(State::Recovers { workload, .. }) => ("recovers", workload.clone()),
+            Subject::Store => ("store_writes", "a write to the store".to_owned()),
         }
     }
 

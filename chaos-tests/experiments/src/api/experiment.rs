@@ -1,5 +1,6 @@
 //! The spec and the status of an Experiment. The status holds all state of a run, so another controller can continue it.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -10,12 +11,19 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::Experiment;
-use super::expectation::Expectation;
+use super::expectation::{Expectation, State, Subject};
 use super::fault::Fault;
+use super::strike::Finding;
 use super::units::Span;
-use crate::limits::PATIENCE;
+use crate::limits::{PATIENCE, RECOVERY, STORE_CHECK};
 
 const SETTLE: Duration = Duration::from_secs(5);
+
+/// The interruption of a run with `dryRun` that could have started.
+pub const DRY_RUN: &str = "it was a dry run";
+
+/// Two voters of the store whose link is struck, or twice the same one if it is stopped.
+pub type Cut = (String, String);
 
 #[derive(Default)]
 pub struct Spec {
@@ -29,7 +37,7 @@ pub struct Spec {
 #[serde(default, rename_all = "camelCase")]
 pub struct Status {
     pub phase: Phase,
-    /// When the phase began.
+    /// When the phase began. A run that waited for the control plane adds that time.
     pub since: Timestamp,
     /// The time from which `at` counts. A run that never started has none.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -69,6 +77,8 @@ pub struct FaultStatus {
     pub in_force: bool,
     /// A client has made its last write, and the kill of its pods is ordered.
     pub triggered: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub cuts: Vec<Cut>,
     pub evidence: Evidence,
     pub notes: Vec<String>,
     pub problems: Vec<String>,
@@ -82,6 +92,13 @@ pub struct Observed {
     pub heard: Timestamp,
     /// Why the series proves nothing.
     pub problem: String,
+    /// The API version of a condition's resource, and whether it has namespaces.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub served: Option<(String, bool)>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub findings: BTreeMap<String, Finding>,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub note: String,
 }
 
 impl Spec {
@@ -99,17 +116,42 @@ impl Spec {
             parsed.abort_gap.is_none() || has_gaps,
             "abortWhen needs an expectation other than `recovers`"
         );
+        ensure!(parsed.store_checks() <= 1, "give storeConsistency once");
+        ensure!(
+            parsed.store_checks() == 0 || parsed.planned() <= STORE_CHECK,
+            "a run with storeConsistency can last {STORE_CHECK:?} at most"
+        );
         Ok(parsed)
+    }
+
+    pub fn needs_machines(&self) -> bool {
+        self.store_checks() > 0 || self.faults.iter().any(|fault| fault.machines.is_some())
+    }
+
+    /// How long a report may be overdue. A fault of a machine can keep any report from arriving.
+    pub fn patience(&self) -> Duration {
+        let outages = self.faults.iter().filter(|fault| fault.machines.is_some()).map(|fault| fault.length);
+        if self.needs_machines() { outages.sum::<Duration>() + RECOVERY } else { PATIENCE }
+    }
+
+    fn store_checks(&self) -> usize {
+        self.expect.iter().filter(|one| matches!(one.subject, Subject::Store)).count()
     }
 
     /// No run takes longer, with all its waits. Probes end by themselves then.
     pub fn longest(&self) -> Duration {
+        self.planned()
+            + 4 * self.patience()
+            + RECOVERY * self.faults.iter().filter(|fault| fault.machines.is_some()).count() as u32
+    }
+
+    fn planned(&self) -> Duration {
         let faults = self.faults.iter().map(|fault| fault.at + fault.length).max().unwrap_or_default();
         let waits = self
             .expect
             .iter()
             .filter_map(|one| one.recovers_within().or(one.terms.longest_gap.map(|gap| gap.0)));
-        faults + self.settle + waits.max().unwrap_or_default() + 4 * PATIENCE
+        faults + self.settle + waits.max().unwrap_or_default()
     }
 }
 
@@ -126,8 +168,32 @@ impl Status {
 }
 
 impl Experiment {
-    pub fn is_finished(&self) -> bool {
-        self.status["phase"] == "Finished"
+    /// The namespace of its pods, service accounts and objects. A ClusterExperiment may have none.
+    pub fn scope(&self) -> &str {
+        if self.is_of_cluster() {
+            self.spec["namespace"].as_str().unwrap_or_default()
+        } else {
+            self.namespace()
+        }
+    }
+
+    pub fn read_spec(&self) -> Result<Spec> {
+        let spec = Spec::parse(&self.spec)?;
+        ensure!(
+            self.is_of_cluster() || !spec.needs_machines(),
+            "machines and the store need `kind: ClusterExperiment`"
+        );
+        let needs_namespace = spec.faults.iter().any(|fault| {
+            fault.strikes_pods() || fault.api.as_ref().is_some_and(|api| api.service_account.is_some())
+        }) || spec
+            .expect
+            .iter()
+            .any(|one| matches!(one.subject, Subject::Probe(_) | Subject::State(State::Recovers { .. })));
+        ensure!(
+            !needs_namespace || !self.scope().is_empty(),
+            "give `spec.namespace`, for its pods, probes and workloads"
+        );
+        Ok(spec)
     }
 }
 

@@ -6,12 +6,16 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use balsa_faults::shape::Shape;
 use balsa_faults::{Action, Effect, Traffic};
 use balsa_machinery::selector::Selector;
+use rand::SeedableRng;
+use rand::rngs::StdRng;
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::client_fault::ApiFault;
+use super::machine_fault::{Harm, MachineFault};
 use super::strike::Task;
 use super::units::{Bytes, BytesPerSecond, Range, Share, Span};
 use crate::limits;
@@ -29,6 +33,7 @@ pub struct Fault {
     pub grace: Duration,
     /// With the effect `kill`, the task follows once this has struck.
     pub api: Option<ApiFault>,
+    pub machines: Option<MachineFault>,
 }
 
 #[derive(Deserialize)]
@@ -65,15 +70,6 @@ struct Fields {
     grace_period: Span,
 }
 
-/// The lab's scenarios use the same words.
-#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum Shape {
-    Full,
-    OneWay,
-    Deaf,
-}
-
 /// Returns the entry's one field besides `at` and `for`.
 pub fn only_field(entry: &Value) -> Result<(&str, &Value)> {
     let fields =
@@ -86,7 +82,20 @@ pub fn only_field(entry: &Value) -> Result<(&str, &Value)> {
 
 impl Fault {
     pub fn strikes_pods(&self) -> bool {
-        self.api.as_ref().is_none_or(ApiFault::kills)
+        self.machines.is_none() && self.api.as_ref().is_none_or(ApiFault::kills)
+    }
+
+    pub fn harm(&self) -> Option<&Harm> {
+        self.machines.as_ref().map(|fault| &fault.harm)
+    }
+
+    pub fn ends_before(&self, time: Duration) -> bool {
+        self.at < time && self.at + self.length <= time
+    }
+
+    /// Faults with the same time and selection choose the same victims.
+    pub fn random(&self, seed: u32) -> StdRng {
+        StdRng::seed_from_u64((self.at.as_millis() as u64) << 32 | u64::from(seed))
     }
 
     pub fn parse(entry: &Value) -> Result<Self> {
@@ -94,6 +103,33 @@ impl Fault {
         let span = |name| Option::<Span>::deserialize(&entry[name]).map(|span| span.unwrap_or_default().0);
         let (at, length, targets, fields) =
             (span("at")?, span("for")?, Targets::deserialize(body)?, Fields::deserialize(body)?);
+        if matches!(verb, "kill" | "delete" | "moveLeader") {
+            ensure!(length.is_zero(), "{verb} happens once: leave out `for`");
+        } else {
+            ensure!(!length.is_zero(), "{verb} needs a duration, such as `for: 30s`");
+        }
+        if MachineFault::is_meant(verb, body) {
+            ensure!(
+                length <= limits::MACHINE_FAULT,
+                "a fault of machines lasts {:?} at most",
+                limits::MACHINE_FAULT
+            );
+            let machines = Some(MachineFault::parse(verb, body, fields.effect(verb)?)?);
+            return Ok(Self {
+                verb: verb.to_owned(),
+                at,
+                length,
+                targets,
+                task: None,
+                grace: Duration::ZERO,
+                api: None,
+                machines,
+            });
+        }
+        ensure!(
+            matches!(body["shape"].as_str(), None | Some("full" | "one_way" | "deaf")),
+            "that shape is for machines"
+        );
         let api = (verb == "api").then(|| ApiFault::parse(body)).transpose()?;
         ensure!(
             api.is_some() || targets.pods.is_some() || targets.selector.is_some() || targets.names.is_some(),
@@ -108,17 +144,27 @@ impl Fault {
             "kill" => Some(Task::Kill {}),
             _ => Some(Task::Hold(fields.action(verb)?)),
         };
-        if api.is_some() || matches!(task, Some(Task::Hold(_))) {
-            ensure!(!length.is_zero(), "{verb} needs a duration, such as `for: 30s`");
-        } else {
-            ensure!(length.is_zero(), "{verb} happens once: leave out `for`");
-        }
+
         let verb = if task == Some(Task::Kill {}) { "kill" } else { verb };
-        Ok(Self { verb: verb.to_owned(), at, length, targets, task, grace: fields.grace_period.0, api })
+        Ok(Self {
+            verb: verb.to_owned(),
+            at,
+            length,
+            targets,
+            task,
+            grace: fields.grace_period.0,
+            api,
+            machines: None,
+        })
     }
 }
 
 impl Fields {
+    fn effect(&self, verb: &str) -> Result<Option<Effect>> {
+        let action = matches!(verb, "partition" | "loss" | "delay").then(|| self.action(verb)).transpose()?;
+        Ok(if let Some(Action::Network { effect, .. }) = action { Some(effect) } else { None })
+    }
+
     fn action(&self, verb: &str) -> Result<Action> {
         let network = |usual, effect| {
             let (shape, peers) = (
@@ -126,7 +172,12 @@ impl Fields {
                 self.addresses.as_ref().map(|all| all.iter().map(|range| range.0).collect()),
             );
             Action::Network {
-                traffic: Traffic { incoming: shape != Shape::OneWay, outgoing: shape != Shape::Deaf, peers },
+                traffic: Traffic {
+                    incoming: shape != Shape::OneWay,
+                    outgoing: shape != Shape::Deaf,
+                    peers,
+                    ..Traffic::default()
+                },
                 effect,
             }
         };

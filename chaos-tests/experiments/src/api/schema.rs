@@ -10,34 +10,64 @@ type Field = (&'static str, Value);
 
 const TEXT_CHARS: usize = 4096;
 
-pub fn definitions() -> [Value; 3] {
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Scope {
+    Namespaced,
+    Cluster,
+}
+
+impl Scope {
+    fn of_cluster(self, fields: &[Field]) -> Vec<Field> {
+        if self == Self::Cluster { fields.to_vec() } else { Vec::new() }
+    }
+}
+
+pub fn definitions() -> Vec<Value> {
+    let order = open(
+        "One fault or probe in one pod, machine or API server. Only the chaos controller writes it.",
+        &[("nodeName", text("The pod's node."))],
+    );
+    let mut strike = definition(
+        Scope::Namespaced,
+        NAMES[2],
+        order,
+        &[("Pod", ".spec.pod"), ("Node", ".spec.nodeName"), ("Phase", ".status.phase")],
+    );
+    strike["spec"]["versions"][0]["selectableFields"] = json!([{ "jsonPath": ".spec.nodeName" }]);
+
+    [
+        vec![strike],
+        of_users(Scope::Namespaced, [NAMES[0], NAMES[1]]),
+        of_users(Scope::Cluster, [NAMES[3], NAMES[4]]),
+    ]
+    .concat()
+}
+
+fn of_users(scope: Scope, names: [(&str, &str); 2]) -> Vec<Value> {
+    let dry_run =
+        scope.of_cluster(&[("dryRun", flag("Only names the machines that would be struck, in the status."))]);
     let stop = ("stop", flag("Ends the run and undoes its faults."));
     let schedule = [
         ("schedule", text("A cron line, as in a CronJob.")),
         ("timeZone", text("Default: UTC.")),
         ("suspend", flag("Starts no further runs.")),
         ("historyLimit", number("How many finished experiments to keep. Default: 5.", 1, 100)),
-        ("experiment", object("The spec of each experiment.", &[&experiment()])),
+        ("experiment", object("The spec of each experiment.", &[&experiment(scope)])),
     ];
-    let order = open(
-        "One fault or probe in one pod or API server. Only the chaos controller writes it.",
-        &[("nodeName", text("The pod's node."))],
-    );
-    let mut strike = definition(
-        NAMES[2],
-        order,
-        &[("Pod", ".spec.pod"), ("Node", ".spec.nodeName"), ("Phase", ".status.phase")],
-    );
-    strike["spec"]["versions"][0]["selectableFields"] = json!([{ "jsonPath": ".spec.nodeName" }]);
     let message = ("Message", ".status.message");
-    [
+    vec![
         definition(
-            NAMES[0],
-            object("Faults, and what must hold meanwhile. It runs once.", &[&experiment(), &[stop]]),
+            scope,
+            names[0],
+            object(
+                "Faults, and what must hold meanwhile. It runs once.",
+                &[&experiment(scope), &[stop], &dry_run],
+            ),
             &[("Phase", ".status.phase"), ("Verdict", ".status.verdict"), message],
         ),
         definition(
-            NAMES[1],
+            scope,
+            names[1],
             object("Repeats an experiment.", &[&schedule]),
             &[
                 ("Schedule", ".spec.schedule"),
@@ -46,14 +76,13 @@ pub fn definitions() -> [Value; 3] {
                 message,
             ],
         ),
-        strike,
     ]
 }
 
-fn experiment() -> [Field; 5] {
-    [
-        ("faults", list(fault(), FAULTS)),
-        ("expect", list(expectation(), EXPECTATIONS)),
+fn experiment(scope: Scope) -> Vec<Field> {
+    let common = [
+        ("faults", list(fault(scope), FAULTS)),
+        ("expect", list(expectation(scope), EXPECTATIONS)),
         (
             "abortWhen",
             object(
@@ -63,10 +92,34 @@ fn experiment() -> [Field; 5] {
         ),
         ("settle", amount("How long expectations are checked after the last fault. Default: 5s.")),
         ("seed", number("Repeats the choice of pods. Default: random.", 0, u32::MAX)),
+    ];
+    [
+        common.to_vec(),
+        scope.of_cluster(&[("namespace", text("The namespace of its pods, probes and objects."))]),
     ]
+    .concat()
 }
 
-fn fault() -> Value {
+fn fault(scope: Scope) -> Value {
+    let target = [(
+        "target",
+        text(
+            "Machines: names, a label of nodes such as zone=a, or one, leader, follower, minority, majority, worker, apiserver or all. For kill and pause, add a component as in m1/nodeagent.",
+        ),
+    )];
+    let machines = scope.of_cluster(&[
+        target[0].clone(),
+        ("allowQuorumLoss", flag("The fault may cost the store its majority.")),
+    ]);
+    let shapes = ["full", "one_way", "deaf", "ring", "bridge", "port_refused", "port_dropped"];
+    let links = [machines.clone(), scope.of_cluster(&[("peers", text("The machines at the other end, written like target. Default: all others.")),
+("shape", json!({ "type": "string", "enum": shapes, "description": "The links and directions to strike; pods take the first three. Default: full for a partition, and otherwise one_way." }))])].concat();
+    let restart =
+        scope.of_cluster(&[("allowNoRestart", flag("Kills Balsa also where systemd does not run it."))]);
+    let of_machines = scope.of_cluster(&[
+        ("moveLeader", object("Makes the target the store's leader. Default: a follower.", &[&target])),
+        ("silence", object("Keeps a node from reaching the API, while its pods run on.", &[&target])),
+    ]);
     let pods = [
         ("pods", labels("The labels of the pods to strike. {} means all.")),
         ("selector", text("A label selector, as for kubectl -l.")),
@@ -97,18 +150,18 @@ fn fault() -> Value {
     let fields = [
         ("at", amount("The time since the start. Default: 0s.")),
         ("for", amount("How long the fault lasts.")),
-        ("kill", object("Sends SIGKILL to containers.", &[&pods, &containers])),
+        ("kill", object("Sends SIGKILL.", &[&pods, &containers, &machines, &restart])),
         ("delete", object("Deletes pods.", &[&pods, &[("gracePeriod", amount("Default: 0s."))]])),
-        ("pause", object("Freezes containers.", &[&pods, &containers])),
-        ("partition", object("Drops all packets.", &[&pods, &peers])),
+        ("pause", object("Freezes processes.", &[&pods, &containers, &machines])),
+        ("partition", object("Drops all packets.", &[&pods, &peers, &links])),
         (
             "loss",
             object(
                 "Drops some packets.",
-                &[&pods, &peers, &[("packets", amount("The share to drop, such as 20%."))]],
+                &[&pods, &peers, &links, &[("packets", amount("The share to drop, such as 20%."))]],
             ),
         ),
-        ("delay", object("Delays packets.", &[&pods, &peers, &delay])),
+        ("delay", object("Delays packets.", &[&pods, &peers, &links, &delay])),
         (
             "bandwidth",
             object(
@@ -140,12 +193,22 @@ fn fault() -> Value {
             ),
         ),
     ];
-    object("Each entry has one type of fault.", &[&fields])
+    object("Each entry has one type of fault.", &[&fields, &of_machines])
 }
 
 fn client_fault() -> Value {
-    let effects =
-        ["stalledWatch", "staleList", "gone", "conflict", "tooManyRequests", "slow", "lostAnswer", "kill"];
+    let effects = [
+        "stalledWatch",
+        "staleList",
+        "staleCache",
+        "unreachable",
+        "gone",
+        "conflict",
+        "tooManyRequests",
+        "slow",
+        "lostAnswer",
+        "kill",
+    ];
     let fields = [
         ("serviceAccount", text("A name in this namespace.")),
         ("user", text("Any user's name, in place of serviceAccount.")),
@@ -157,12 +220,14 @@ fn client_fault() -> Value {
         ("nth", number("The first request to strike, counted from 1 by each API server.", 1, u32::MAX)),
         ("times", number("How many to strike. Default: one with nth, and otherwise all.", 1, u32::MAX)),
         ("latency", amount("For slow.")),
+        ("inNamespace", text("Spares its requests in other namespaces.")),
+        ("names", texts("For kill: the names of the client's pods.")),
         ("pods", labels("For kill: the labels of the client's pods.")),
     ];
     object("Strikes one client of the API.", &[&fields])
 }
 
-fn expectation() -> Value {
+fn expectation(scope: Scope) -> Value {
     let probe = [
         ("from", labels("The labels of the pod that probes. A pod that no fault selects is preferred.")),
         ("every", amount("Default: 1s.")),
@@ -202,10 +267,17 @@ fn expectation() -> Value {
         ("condition", object("An object has a condition.", &[&condition, &limits])),
         ("recovers", object("All pods of a workload are ready again.", &[&recovers])),
     ];
-    object("Each entry has one type of expectation.", &[&fields])
+    let store = object(
+        "The store keeps all its guarantees to the lab's workloads.",
+        &[&[("longestGap", amount("How long it may acknowledge no write. Default: no limit."))]],
+    );
+    object(
+        "Each entry has one type of expectation.",
+        &[&fields, &scope.of_cluster(&[("storeConsistency", store.clone()), ("store-consistency", store)])],
+    )
 }
 
-fn definition((kind, plural): (&str, &str), spec: Value, columns: &[(&str, &str)]) -> Value {
+fn definition(scope: Scope, (kind, plural): (&str, &str), spec: Value, columns: &[(&str, &str)]) -> Value {
     let about = spec["description"].as_str().unwrap_or_default().to_owned();
     let mut schema = object(&about, &[&[("spec", spec), ("status", open("Progress and results.", &[]))]]);
     schema["required"] = json!(["spec"]);
@@ -218,9 +290,12 @@ fn definition((kind, plural): (&str, &str), spec: Value, columns: &[(&str, &str)
         "name": "v1", "served": true, "storage": true, "subresources": { "status": {} },
         "schema": { "openAPIV3Schema": schema }, "additionalPrinterColumns": Vec::from_iter(columns),
     });
+    // A tenant may list everything in the category.
+    let (scope, category) =
+        if scope == Scope::Cluster { ("Cluster", "clusterchaos") } else { ("Namespaced", "chaos") };
     json!({
         "metadata": { "name": format!("{plural}.{GROUP}") },
-        "spec": { "group": GROUP, "scope": "Namespaced", "names": { "kind": kind, "plural": plural, "categories": ["chaos"] }, "versions": [version] },
+        "spec": { "group": GROUP, "scope": scope, "names": { "kind": kind, "plural": plural, "categories": [category] }, "versions": [version] },
     })
 }
 

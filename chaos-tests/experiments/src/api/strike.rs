@@ -1,13 +1,16 @@
-//! The spec and the status of a Strike: one fault or probe in one pod or API server, fully resolved.
+//! The spec and the status of a Strike: one fault or probe in one pod, machine or API server, fully resolved.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use balsa_chaos_engine::history::series::Series;
+use balsa_chaos_engine::properties::Check;
 use balsa_faults::client::ClientFault;
-use balsa_faults::{Action, Evidence};
+use balsa_faults::{Action, Evidence, Process};
 use serde::{Deserialize, Serialize};
 
 use super::expectation::Probe;
+use crate::limits::{VIOLATION_CHARS, VIOLATIONS_PER_PROPERTY};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -28,6 +31,11 @@ pub fn api_server(machine: &str) -> String {
     format!("{machine}/apiserver")
 }
 
+/// Stands in for the node of an order to a machine. The machine's user name ends in the same text.
+pub fn machine(name: &str, uid: &str) -> String {
+    format!("{name}:{uid}")
+}
+
 /// An index into a list of the experiment's spec.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -37,8 +45,20 @@ pub enum Entry {
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
 pub enum Task {
+    /// Without components, it means all.
+    KillComponents {
+        components: Vec<String>,
+        allows_no_restart: bool,
+    },
+    PauseComponents {
+        components: Vec<String>,
+    },
+    CheckStore {
+        members: Vec<(String, String)>,
+        seed: u32,
+    },
     Kill {},
     Client(ClientFault),
     /// The path of [`Action::Fill`] is the one in the container.
@@ -58,6 +78,37 @@ pub struct Report {
     pub series: Series,
     pub note: String,
     pub problem: String,
+    /// They are stored before the kill, which the executor may not survive.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub doomed: Vec<Process>,
+    /// By the names of the store's properties.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub findings: BTreeMap<String, Finding>,
+}
+
+/// A [`Check`], cut to fit into a status.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Finding {
+    pub looked_at: usize,
+    pub violations: Vec<String>,
+    pub undecided: Vec<String>,
+}
+
+impl Finding {
+    pub fn of(check: &Check) -> Self {
+        let short = |text: &String| format!("{text:.VIOLATION_CHARS$}");
+        Self {
+            looked_at: check.looked_at,
+            violations: check
+                .violations
+                .iter()
+                .take(VIOLATIONS_PER_PROPERTY)
+                .map(|violation| short(&violation.text))
+                .collect(),
+            undecided: check.undecided.iter().take(VIOLATIONS_PER_PROPERTY).map(short).collect(),
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

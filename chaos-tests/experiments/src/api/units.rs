@@ -55,12 +55,8 @@ impl TryFrom<Value> for Span {
 impl TryFrom<Value> for Share {
     type Error = String;
 
-    /// Without the sign, 1 could mean all or a hundredth.
     fn try_from(value: Value) -> Result<Self, String> {
-        read(&value, "a share from 0% to 100%, with its percent sign", |text| {
-            let percent: f64 = text.strip_suffix('%')?.replace(',', ".").parse().ok()?;
-            (0.0..=100.0).contains(&percent).then_some(Self(percent / 100.0))
-        })
+        balsa_faults::percent(value.as_str().unwrap_or(&value.to_string())).map(Self)
     }
 }
 

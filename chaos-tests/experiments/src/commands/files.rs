@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use balsa_history::output::harmless;
+use serde_json::Value;
+use tokio::signal::unix::{SignalKind, signal};
 
 /// A history is judged in memory.
 const INPUT_BYTES: u64 = 512 << 20;
@@ -38,4 +40,16 @@ pub fn read(path: &Path) -> Result<String> {
 /// Prints text from the cluster without its control characters. A closed pipe does not end the run.
 pub fn say(text: &str) {
     text.lines().try_for_each(|line| writeln!(std::io::stdout(), "{}", harmless(line))).ok();
+}
+
+/// Reads YAML or JSON, without its empty documents.
+pub fn documents(path: &Path) -> Result<Vec<Value>> {
+    let documents: Vec<Value> = serde_saphyr::from_multiple(&read(path)?)?;
+    Ok(documents.into_iter().filter(|document| !document.is_null()).collect())
+}
+
+/// Each call of the result waits for a SIGINT or SIGTERM.
+pub fn signals() -> Result<impl AsyncFnMut()> {
+    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    Ok(async move || tokio::select! { _ = interrupt.recv() => {}, _ = terminate.recv() => {} })
 }

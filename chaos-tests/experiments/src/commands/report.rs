@@ -2,12 +2,12 @@
 
 use std::collections::HashSet;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use balsa_chaos_engine::history::{FaultRecord, History};
 use balsa_chaos_engine::report::series::Probes;
 use balsa_chaos_engine::report::{self, Heading};
 use balsa_history::ClusterFlags;
-use balsa_history::cluster::{Cluster, code_of, path};
+use balsa_history::cluster::{Cluster, code_of, path, unless};
 use balsa_machinery::chaos::AUTHOR;
 use jiff::Timestamp;
 use tokio::time::Instant;
@@ -16,14 +16,14 @@ use super::files::{Reports, say};
 use crate::api::experiment::{Phase, Spec, Status, unix_ms};
 use crate::api::{API_VERSION, Experiment};
 use crate::judge;
-use crate::limits::{PATIENCE, TICK};
+use crate::limits::{LEAD, PATIENCE, TICK};
 
 pub const IS_OFF: &str =
     "this cluster runs no experiments: on a control plane, run balsa config set enable-chaos=true";
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// A name from kubectl get experiments
+    /// A name from kubectl get experiments or clusterexperiments
     name: String,
     #[command(flatten)]
     reports: Reports,
@@ -38,9 +38,18 @@ pub async fn run(args: Args) -> Result<u8> {
 
 /// The name may have its type in front, as kubectl prints it.
 pub async fn get(cluster: &Cluster, namespace: &str, name: &str) -> Result<Experiment> {
-    let name =
-        name.rsplit('/').next().filter(|name| !name.is_empty()).context("give the experiment's name")?;
-    cluster.get(&path(API_VERSION, namespace, "experiments", name)).await
+    let (kind, name) = name.rsplit_once('/').unwrap_or(("", name));
+    ensure!(!name.is_empty(), "give the experiment's name");
+    let of_cluster = async || cluster.get(&path(API_VERSION, "", "clusterexperiments", name)).await;
+    if kind.to_lowercase().starts_with("cluster") {
+        return of_cluster().await;
+    }
+    match cluster.get(&path(API_VERSION, namespace, "experiments", name)).await {
+        Err(error) if kind.is_empty() && code_of(&error) == Some(404) => {
+            unless(&[403, 404], of_cluster().await)?.ok_or(error)
+        }
+        found => found,
+    }
 }
 
 /// Returns the verdict's exit code.
@@ -81,7 +90,7 @@ pub async fn follow(cluster: &Cluster, experiment: &Experiment, reports: &Report
         scenario: experiment.name(),
         about: &about,
         seed: status.seed.into(),
-        target: experiment.namespace(),
+        target: if experiment.is_of_cluster() { "the cluster" } else { experiment.namespace() },
     };
     report::series::write(
         &folder,
@@ -101,10 +110,11 @@ pub async fn wait(
     longest: std::time::Duration,
     mut show: impl FnMut(&Status),
 ) -> Result<Status> {
-    let began = Instant::now();
+    let (began, mut unrefused) = (Instant::now(), Instant::now());
     loop {
-        match get(cluster, experiment.namespace(), experiment.name()).await {
+        match cluster.get::<Experiment>(&experiment.path()).await {
             Ok(current) => {
+                unrefused = Instant::now();
                 ensure!(current.uid() == experiment.uid(), "the experiment was replaced");
                 let status: Status = current.read_status()?;
                 show(&status);
@@ -113,8 +123,13 @@ pub async fn wait(
                 }
                 ensure!(status.phase != Phase::Pending || began.elapsed() < 2 * PATIENCE, IS_OFF);
             }
-            Err(error) if matches!(code_of(&error), Some(401..=404)) => return Err(error),
-            Err(_) => {}
+            // An API server that has just started may not know the kind or the user's rights yet.
+            Err(error) if matches!(code_of(&error), Some(401..=404)) => {
+                if unrefused.elapsed() > LEAD {
+                    return Err(error);
+                }
+            }
+            Err(_) => unrefused = Instant::now(),
         }
         ensure!(
             began.elapsed() < longest + PATIENCE,

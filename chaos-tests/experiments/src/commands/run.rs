@@ -10,24 +10,23 @@ use k8s_openapi::List;
 use k8s_openapi::api::core::v1::Pod;
 use serde::Deserialize;
 use serde_json::Value;
-use tokio::signal::unix::{SignalKind, signal};
 
 use super::files::{self, Reports, say};
 use super::{report, stop};
 use crate::aim::Field;
 use crate::api::expectation::Subject;
-use crate::api::experiment::Spec;
+use crate::api::experiment::{DRY_RUN, Spec};
 use crate::api::{API_VERSION, Experiment};
 use crate::mesh::{self, MESH_VERSION};
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// YAML or JSON with one Experiment, PodChaos, NetworkChaos, StressChaos or DNSChaos, or - for standard input
+    /// YAML or JSON with one Experiment, ClusterExperiment, PodChaos, NetworkChaos, StressChaos or DNSChaos, or - for standard input
     file: PathBuf,
-    /// Check the file and your rights, and name the pods that would be struck now
+    /// Check the file and your rights, and name the pods and machines that would be struck now
     #[arg(long)]
     dry_run: bool,
-    /// Seed for the choice of pods. Default: the file's, or a random one
+    /// Seed for the choice of pods and machines. Default: the file's, or a random one
     #[arg(long)]
     seed: Option<u32>,
     #[command(flatten)]
@@ -37,27 +36,39 @@ pub struct Args {
 }
 
 pub async fn run(args: Args) -> Result<u8> {
-    let (document, seed) = load(&args)?;
+    let (mut document, seed) = load(&args)?;
     let cluster = args.cluster.connect().await?;
-    let namespace = document["metadata"]["namespace"].as_str().unwrap_or(&cluster.namespace);
+    let is_of_cluster = document["kind"] == "ClusterExperiment";
+    ensure!(
+        !is_of_cluster || document["metadata"]["namespace"].is_null(),
+        "a ClusterExperiment has its namespace in `spec.namespace`"
+    );
+    let usual = if is_of_cluster { args.cluster.namespace().unwrap_or_default() } else { &cluster.namespace };
+    let field = &mut document[if is_of_cluster { "spec" } else { "metadata" }]["namespace"];
+    let namespace = field.as_str().filter(|name| !name.is_empty()).unwrap_or(usual).to_owned();
+    *field = namespace.clone().into();
+    let draft = Experiment::deserialize(&document)?;
+    // The server would only call their fields unknown.
+    if Spec::parse(&draft.spec).is_ok() {
+        draft.read_spec()?;
+    }
     ensure!(
         args.cluster.namespace().is_none_or(|given| given == namespace),
         "the file is for the namespace {namespace}: change it, or leave out --namespace"
     );
-    let collection = path(API_VERSION, namespace, "experiments", "") + "?fieldValidation=Strict";
+    let collection = draft.path() + "?fieldValidation=Strict";
     let served = unless(&[404], cluster.get::<Value>(&format!("/apis/{API_VERSION}")).await)?;
     served.context(report::IS_OFF)?;
     // The server names a misspelt field, which would here be only a missing one.
     cluster.send::<Value>(Method::POST, &format!("{collection}&dryRun=All"), Some(&document)).await?;
     let spec = Spec::parse(&document["spec"])?;
     if args.dry_run {
-        return preview(&cluster, namespace, &spec, seed).await;
+        return preview(&cluster, &draft, &spec, seed).await;
     }
     std::fs::create_dir_all(&args.reports.out).context("create the directory of --out")?;
-    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
-    let mut signalled = async || tokio::select! { _ = interrupt.recv() => {}, _ = terminate.recv() => {} };
+    let mut signalled = files::signals()?;
     let experiment: Experiment = cluster.send(Method::POST, &collection, Some(&document)).await?;
-    say(&format!("experiment/{} in {namespace}, seed {seed}", experiment.name()));
+    say(&format!("{}, seed {seed}", experiment.title()));
     let interrupted = async {
         signalled().await;
         say("stopping the run; press Ctrl-C again to leave at once");
@@ -72,8 +83,7 @@ pub async fn run(args: Args) -> Result<u8> {
 
 /// Each run gets a name of its own, so that a file can run again.
 fn load(args: &Args) -> Result<(Value, u32)> {
-    let mut documents: Vec<Value> = serde_saphyr::from_multiple(&files::read(&args.file)?)?;
-    documents.retain(|document| !document.is_null());
+    let mut documents = files::documents(&args.file)?;
     ensure!(
         documents.len() == 1,
         "the file has {} documents: give one experiment, which can have several faults",
@@ -91,7 +101,7 @@ fn load(args: &Args) -> Result<(Value, u32)> {
     }
     ensure!(
         document["apiVersion"] == API_VERSION
-            && document["kind"] == "Experiment"
+            && matches!(document["kind"].as_str(), Some("Experiment" | "ClusterExperiment"))
             && document["spec"].is_object(),
         "the file is not an Experiment of {API_VERSION} with a spec; create a Schedule with kubectl apply"
     );
@@ -108,10 +118,28 @@ fn load(args: &Args) -> Result<(Value, u32)> {
     Ok((document, seed))
 }
 
-async fn preview(cluster: &Cluster, namespace: &str, spec: &Spec, seed: u32) -> Result<u8> {
-    let field =
-        Field::new(cluster.get::<List<Pod>>(&path("v1", namespace, "pods", "")).await?.items, Vec::new());
-    say(&format!("with --seed {seed} and the pods that run now:"));
+/// Only the controller knows the store's members, so it words the faults of machines.
+async fn rehearse(cluster: &Cluster, draft: &Experiment) -> Result<Vec<String>> {
+    let mut document = serde_json::json!(draft);
+    document["spec"]["dryRun"] = true.into();
+    let experiment: Experiment = cluster.send(Method::POST, &draft.path(), Some(&document)).await?;
+    let status = report::wait(cluster, &experiment, 2 * crate::limits::PATIENCE, |_| {}).await;
+    cluster.send::<Value>(Method::DELETE, &experiment.path(), None).await?;
+    let status = status?;
+    ensure!(status.interruption == DRY_RUN, "{}", status.interruption);
+    Ok(status.faults.into_iter().map(|fault| fault.what).collect())
+}
+
+async fn preview(cluster: &Cluster, draft: &Experiment, spec: &Spec, seed: u32) -> Result<u8> {
+    let namespace = draft.scope();
+    let of_machines = if spec.needs_machines() { rehearse(cluster, draft).await? } else { Vec::new() };
+    let pods = if namespace.is_empty() {
+        Vec::new()
+    } else {
+        cluster.get::<List<Pod>>(&path("v1", namespace, "pods", "")).await?.items
+    };
+    let field = Field::new(pods, Vec::new());
+    say(&format!("with --seed {seed} and the cluster as it is now:"));
     for (index, fault) in spec.faults.iter().enumerate() {
         let length = if fault.length.is_zero() { String::new() } else { format!(" for {:?}", fault.length) };
         let aimed = fault
@@ -121,6 +149,7 @@ async fn preview(cluster: &Cluster, namespace: &str, spec: &Spec, seed: u32) -> 
             .with_context(|| format!("faults[{index}]"))?;
         let parts = aimed
             .map(|aimed| aimed.what)
+            .or(fault.machines.as_ref().and(of_machines.get(index).cloned()))
             .into_iter()
             .chain(fault.api.as_ref().map(|api| api.describe(namespace)));
         let what = Vec::from_iter(parts).join(" after ");

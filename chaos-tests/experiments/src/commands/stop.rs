@@ -15,7 +15,7 @@ use crate::limits::PATIENCE;
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// Names from kubectl get experiments
+    /// Names from kubectl get experiments or clusterexperiments
     #[arg(required_unless_present = "all", conflicts_with = "all")]
     names: Vec<String>,
     /// Stop all experiments and suspend all schedules, in all namespaces unless you name one or may see only your own
@@ -38,8 +38,7 @@ pub async fn run(args: Args) -> Result<()> {
         let mut schedules: Vec<Schedule> = Vec::new();
         outcomes.push(list(cluster, namespace).await.map(|found| schedules = found));
         for schedule in schedules.iter().filter(|schedule| schedule.spec["suspend"] != true) {
-            let told =
-                |()| say(&format!("schedule/{} in {} is suspended", schedule.name(), schedule.namespace()));
+            let told = |()| say(&format!("{} is suspended", schedule.title()));
             outcomes.push(set(cluster, schedule, "suspend").await.map(told));
         }
         experiments = list(cluster, namespace).await?;
@@ -66,7 +65,7 @@ pub async fn request(cluster: &Cluster, experiment: &Experiment) -> Result<()> {
 async fn confirm(cluster: &Cluster, experiment: &Experiment) -> Result<()> {
     let status =
         unless(&[404], report::wait(cluster, experiment, PATIENCE, |_| {}).await)?.unwrap_or_default();
-    say(&format!("experiment/{} in {} is stopped", experiment.name(), experiment.namespace()));
+    say(&format!("{} is stopped", experiment.title()));
     for fault in &status.faults {
         fault.problems.iter().for_each(|problem| say(&format!("  {}: {problem}", fault.what)));
     }
@@ -74,10 +73,9 @@ async fn confirm(cluster: &Cluster, experiment: &Experiment) -> Result<()> {
 }
 
 async fn set<const ROW: usize>(cluster: &Cluster, object: &Object<ROW>, field: &str) -> Result<()> {
-    let target = path(API_VERSION, object.namespace(), Object::<ROW>::URL_PATH_SEGMENT, object.name());
     unless(
         &[404],
-        cluster.send::<Value>(Method::PATCH, &target, Some(&json!({ "spec": { field: true } }))).await,
+        cluster.send::<Value>(Method::PATCH, &object.path(), Some(&json!({ "spec": { field: true } }))).await,
     )
     .map(drop)
 }
@@ -93,5 +91,18 @@ async fn list<const ROW: usize>(cluster: &Cluster, namespace: &str) -> Result<Ve
             say(&format!("only the {plural} of the namespace {} are included", cluster.namespace))
         })?,
     };
-    Ok(listed.map(|listed| Vec::deserialize(&listed["items"])).transpose()?.unwrap_or_default())
+    let of_cluster = if namespace.is_empty() {
+        unless(
+            &[403, 404],
+            cluster.get::<Value>(&path(API_VERSION, "", &format!("cluster{plural}"), "")).await,
+        )?
+    } else {
+        None
+    };
+    Ok(listed
+        .iter()
+        .chain(&of_cluster)
+        .flat_map(|list| balsa_history::resources::items(&list["items"]))
+        .map(Object::deserialize)
+        .collect::<Result<_, _>>()?)
 }

@@ -1,10 +1,12 @@
 //! Runs experiments and schedules, on the control plane that holds the lease.
 
 mod install;
+mod machines;
 mod observe;
 mod orders;
 mod plan;
 mod schedule;
+mod site;
 mod step;
 
 use std::collections::HashMap;
@@ -20,10 +22,11 @@ use jiff::Timestamp;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-use crate::api::{Experiment, Object, Schedule, Strike};
+use crate::api::{ClusterExperiment, ClusterSchedule, Experiment, Object, Schedule, Strike};
+pub use crate::fleet::{Machine, Voter};
 use crate::limits::{DURATION, PARALLEL_RUNS, PATIENCE, TICK};
 pub use install::install;
-pub use step::ControlPlanes;
+pub use site::Site;
 use step::Step;
 
 const NAME: &str = "chaos-controller";
@@ -33,35 +36,36 @@ struct Controller {
     experiments: Store<Experiment>,
     schedules: Store<Schedule>,
     strikes: Store<Strike>,
+    cluster_experiments: Store<ClusterExperiment>,
+    cluster_schedules: Store<ClusterSchedule>,
 }
 
 /// Runs until it is dropped. `identity` is the machine's name.
-pub fn run(client: Client, identity: String, control_planes: ControlPlanes) -> BoxFuture<'static, ()> {
+pub fn run(client: Client, identity: String, site: Box<dyn Site>) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         loop {
             let lock = LeaseLock::new(client.clone(), "kube-system", &format!("balsa-{NAME}"), &identity);
             let work = |leading: CancellationToken| async {
-                leading
-                    .run_until_cancelled_owned(lead(client.clone(), &control_planes))
-                    .await
-                    .unwrap_or_default()
+                leading.run_until_cancelled_owned(lead(client.clone(), &*site)).await.unwrap_or_default()
             };
             lock.run(work, CancellationToken::new()).await;
         }
     })
 }
 
-async fn lead(client: Client, control_planes: &ControlPlanes) {
+async fn lead(client: Client, site: &dyn Site) {
     let (changed, stop) = (Arc::new(Notify::new()), CancellationToken::new());
     let _stops_watches = stop.drop_guard_ref();
     let controller = Controller {
         experiments: follow(&client, &changed, &stop).await,
         schedules: follow(&client, &changed, &stop).await,
+        cluster_experiments: follow(&client, &changed, &stop).await,
+        cluster_schedules: follow(&client, &changed, &stop).await,
         strikes: follow(&client, &changed, &stop).await,
         client,
     };
     loop {
-        let idle = controller.round(control_planes).await;
+        let idle = controller.round(site).await;
         tokio::time::sleep(TICK).await;
         tokio::time::timeout(idle.saturating_sub(TICK), changed.notified()).await.ok();
     }
@@ -82,7 +86,7 @@ async fn follow<K: Resource>(client: &Client, changed: &Arc<Notify>, stop: &Canc
 
 impl Controller {
     /// Returns how long there is nothing to do, unless an object changes.
-    async fn round(&self, control_planes: &ControlPlanes) -> Duration {
+    async fn round(&self, site: &dyn Site) -> Duration {
         let mut strikes = HashMap::<String, Vec<_>>::new();
         for strike in self.strikes.list() {
             strikes
@@ -92,21 +96,28 @@ impl Controller {
         }
         let (mut experiments, mut running, mut steps) =
             (self.experiments.list(), HashMap::<&str, usize>::new(), Vec::new());
-        experiments.sort_by_key(|experiment| experiment.created());
+        experiments.extend(
+            self.cluster_experiments
+                .list()
+                .iter()
+                .filter(|one| !one.is_finished())
+                .map(|one| Arc::new(one.cast())),
+        );
+        experiments.sort_by_key(|experiment| (experiment.status.is_null(), experiment.created()));
         for experiment in experiments.iter().filter(|experiment| !experiment.is_finished()) {
             let ahead = *running.entry(experiment.namespace()).and_modify(|count| *count += 1).or_default();
             let mut own = strikes.remove(experiment.uid()).unwrap_or_default();
             own.sort_by(|one, other| one.name().cmp(other.name()));
             let step = Step {
                 client: &self.client,
-                control_planes,
+                site,
                 experiment: Experiment::clone(experiment),
                 strikes: own,
                 ahead,
             };
             steps.push(attempt(experiment, step.take()));
         }
-        let mut idle = if steps.is_empty() && strikes.is_empty() { DURATION } else { Duration::ZERO };
+        let idle = if steps.is_empty() && strikes.is_empty() { DURATION } else { Duration::ZERO };
         stream::iter(steps).buffer_unordered(PARALLEL_RUNS).count().await;
         // Their experiment has finished or is gone.
         for strike in Vec::from_iter(
@@ -120,7 +131,18 @@ impl Controller {
             })
             .await;
         }
-        for schedule in self.schedules.list() {
+        idle.min(self.repeat(&self.schedules, &self.experiments).await)
+            .min(self.repeat(&self.cluster_schedules, &self.cluster_experiments).await)
+    }
+
+    /// Returns the time until the next schedule is due.
+    async fn repeat<const SCHEDULE: usize, const EXPERIMENT: usize>(
+        &self,
+        schedules: &Store<Object<SCHEDULE>>,
+        experiments: &Store<Object<EXPERIMENT>>,
+    ) -> Duration {
+        let (experiments, mut idle) = (experiments.list(), DURATION);
+        for schedule in schedules.list() {
             let due = attempt(&schedule, schedule::advance(&self.client, &schedule, &experiments))
                 .await
                 .unwrap_or(Some(Timestamp::now()));

@@ -2,59 +2,94 @@
 
 use std::time::Duration;
 
+use balsa_faults::client::ClientFault;
 use serde_json::json;
 
 use crate::aim::Shot;
-use crate::api::client_fault::ApiFault;
-use crate::api::strike::{Entry, Order, Task, api_server};
+use crate::api::strike::{self, Entry, Order, Task, api_server};
 use crate::api::{Experiment, Strike};
+use crate::fleet::Machine;
+
+/// It has the Strikes of a ClusterExperiment, except those for pods.
+const SYSTEM_NAMESPACE: &str = "kube-system";
 
 pub fn for_pods(experiment: &Experiment, entry: Entry, length: Duration, shots: &[Shot]) -> Vec<Strike> {
-    let uid = experiment.uid();
-    let stem = match entry {
-        Entry::Faults(index) => format!("{uid}-fault-{index}"),
-        Entry::Expect(index) => format!("{uid}-probe-{index}"),
-    };
-    let order = |Shot { pod, containers, task }: &Shot| Order {
-        experiment: uid.to_owned(),
-        entry,
-        node_name: pod.node.clone(),
+    let orders = shots.iter().map(|Shot { pod, containers, task }| Order {
         pod: pod.name.clone(),
         pod_uid: pod.uid.clone(),
         containers: containers.clone(),
-        length,
-        task: task.clone(),
-    };
-    shots
-        .iter()
-        .enumerate()
-        .map(|(number, shot)| experiment.child(format!("{stem}-{number}"), json!(order(shot))))
-        .collect()
+        ..order(experiment, entry, length, pod.node.clone(), task.clone())
+    });
+    strikes(experiment, experiment.scope(), "pod", orders)
 }
 
 pub fn for_servers(
     experiment: &Experiment,
     index: usize,
     length: Duration,
-    fault: &ApiFault,
-    machines: &[String],
+    faults: &[ClientFault],
+    machines: &[Machine],
 ) -> Vec<Strike> {
-    let uid = experiment.uid();
-    let order = |machine: &str| Order {
-        experiment: uid.to_owned(),
-        entry: Entry::Faults(index),
-        node_name: api_server(machine),
-        pod: api_server(machine),
+    let orders = machines.iter().filter(|machine| machine.has_api_server).flat_map(|machine| {
+        faults.iter().map(|fault| {
+            order(
+                experiment,
+                Entry::Faults(index),
+                length,
+                api_server(&machine.name),
+                Task::Client(fault.clone()),
+            )
+        })
+    });
+    strikes(
+        experiment,
+        if experiment.is_of_cluster() { SYSTEM_NAMESPACE } else { experiment.namespace() },
+        "api",
+        orders,
+    )
+}
+
+pub fn for_machines(
+    experiment: &Experiment,
+    entry: Entry,
+    length: Duration,
+    tasks: &[(&Machine, Task)],
+) -> Vec<Strike> {
+    let orders = tasks.iter().map(|(machine, task)| Order {
+        pod: machine.name.clone(),
+        ..order(experiment, entry, length, strike::machine(&machine.name, &machine.uid), task.clone())
+    });
+    strikes(experiment, SYSTEM_NAMESPACE, "machine", orders)
+}
+
+fn order(experiment: &Experiment, entry: Entry, length: Duration, node_name: String, task: Task) -> Order {
+    Order {
+        experiment: experiment.uid().to_owned(),
+        entry,
+        pod: node_name.clone(),
+        node_name,
         pod_uid: String::new(),
         containers: Vec::new(),
         length,
-        task: Task::Client(fault.resolve(experiment.namespace())),
+        task,
+    }
+}
+
+fn strikes(
+    experiment: &Experiment,
+    namespace: &str,
+    place: &str,
+    orders: impl Iterator<Item = Order>,
+) -> Vec<Strike> {
+    let strike = |(number, order): (usize, Order)| {
+        let (list, index) = match order.entry {
+            Entry::Faults(index) => ("fault", index),
+            Entry::Expect(index) => ("probe", index),
+        };
+        let mut strike: Strike =
+            experiment.child(format!("{}-{list}-{index}-{place}-{number}", experiment.uid()), json!(order));
+        strike.metadata.namespace = Some(namespace.to_owned());
+        strike
     };
-    machines
-        .iter()
-        .enumerate()
-        .map(|(number, machine)| {
-            experiment.child(format!("{uid}-api-{index}-{number}"), json!(order(machine)))
-        })
-        .collect()
+    orders.enumerate().map(strike).collect()
 }

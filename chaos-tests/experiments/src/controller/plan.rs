@@ -12,7 +12,7 @@ use crate::api::experiment::{FaultStatus, Observed, Phase, Spec, Status, unix_ms
 use crate::api::fault::Fault;
 use crate::api::strike::{Entry, Order, Report, Stage, Task};
 use crate::judge;
-use crate::limits::{LATENESS, PATIENCE, REMARK_CHARS, REMARKS_PER_FAULT};
+use crate::limits::{LATENESS, PATIENCE, REMARK_CHARS, REMARKS_PER_FAULT, REPORT_INTERVAL};
 
 pub struct Run<'a> {
     pub now: Timestamp,
@@ -60,7 +60,7 @@ impl Run<'_> {
             {
                 if strikes.iter().all(|(_, report)| report.phase == Stage::Ended) {
                     self.finish();
-                } else if self.now > *since + PATIENCE {
+                } else if self.now > *since + self.spec.patience() {
                     self.interrupt("a node did not send its last report");
                     self.finish();
                 }
@@ -115,7 +115,7 @@ impl Run<'_> {
                     awaits_kill(fault, status).then(|| "it ended before the client was killed".to_owned()),
                 );
                 status.end_time = Some(self.now);
-            } else if self.now > stopped.unwrap_or(started + fault.length) + PATIENCE {
+            } else if self.now > stopped.unwrap_or(started + fault.length) + self.spec.patience() {
                 status.problems.push(
                     "a node did not report; if it struck, it ends the fault by itself on time".to_owned(),
                 );
@@ -126,6 +126,7 @@ impl Run<'_> {
     }
 
     fn gather_probes(&mut self, strikes: &[(Order, Report)]) {
+        let patience = self.spec.patience();
         let is_ending = self.status.phase == Phase::Ending;
         for (index, (expectation, observed)) in
             self.spec.expect.iter().zip(&mut self.status.expect).enumerate()
@@ -136,17 +137,21 @@ impl Run<'_> {
                 if observed.series != report.series {
                     (observed.series, observed.heard) = (report.series.clone(), self.now);
                 }
+                observed.findings = report.findings.clone();
+                if !report.note.is_empty() {
+                    observed.note = format!("{}: {:.REMARK_CHARS$}", order.pod, report.note);
+                }
                 if !report.problem.is_empty() {
                     observed.problem = format!("{}: {:.REMARK_CHARS$}", order.pod, report.problem);
                 }
             }
-            if !is_ending && observed.problem.is_empty() && self.now > observed.heard + PATIENCE {
+            if !is_ending && observed.problem.is_empty() && self.now > observed.heard + patience {
                 let source = if matches!(expectation.subject, Subject::Probe(_)) {
                     "the probing pod's node"
                 } else {
-                    "the API server"
+                    "the control plane"
                 };
-                observed.problem = format!("{source} gave no results for {PATIENCE:?}");
+                observed.problem = format!("{source} gave no results for {patience:?}");
             }
         }
     }
@@ -192,7 +197,34 @@ impl Run<'_> {
         )
     }
 
+    /// Faults of machines take the control plane away on purpose. So a fault waits for those that should have ended before it,
+    /// and the rest of the run moves back with it. Returns true while it waits.
+    fn postpone(&mut self) -> bool {
+        let mut faults = self.spec.faults.iter().zip(&self.status.faults);
+        let Some(next) =
+            faults.clone().filter(|(_, status)| status.start_time.is_none()).map(|(fault, _)| fault.at).min()
+        else {
+            return false;
+        };
+        let due = self.status.since + next;
+        // An end must be stored first, since the step that starts a fault may be abandoned.
+        if faults.any(|(fault, status)| {
+            fault.machines.is_some()
+                && fault.ends_before(next)
+                && status.end_time.is_none_or(|end| end == self.now)
+        }) {
+            return due <= self.now;
+        }
+        if (due + REPORT_INTERVAL..due + self.spec.patience()).contains(&self.now) {
+            self.status.since = self.now - next;
+        }
+        false
+    }
+
     fn start_due(&mut self) -> Vec<usize> {
+        if self.spec.needs_machines() && self.postpone() {
+            return Vec::new();
+        }
         let due_at = |index: usize| self.status.since + self.spec.faults[index].at;
         let waiting = (0..self.spec.faults.len())
             .zip(&self.status.faults)

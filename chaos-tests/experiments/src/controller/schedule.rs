@@ -12,8 +12,8 @@ use jiff::tz::TimeZone;
 use serde::{Deserialize, Serialize};
 
 use super::step::only;
+use crate::api::Object;
 use crate::api::experiment::Spec;
-use crate::api::{Experiment, Schedule};
 use crate::limits::PATIENCE;
 
 const HISTORY: u64 = 5;
@@ -27,12 +27,12 @@ struct Status {
 }
 
 /// Returns when the schedule is due next.
-pub async fn advance(
+pub async fn advance<const SCHEDULE: usize, const EXPERIMENT: usize>(
     client: &Client,
-    schedule: &Schedule,
-    experiments: &[Arc<Experiment>],
+    schedule: &Object<SCHEDULE>,
+    experiments: &[Arc<Object<EXPERIMENT>>],
 ) -> Result<Option<Timestamp>> {
-    let is_own = |one: &&Arc<Experiment>| {
+    let is_own = |one: &&Arc<Object<EXPERIMENT>>| {
         one.namespace() == schedule.namespace()
             && one.metadata.owner_references.iter().flatten().any(|owner| owner.uid == schedule.uid())
     };
@@ -40,7 +40,7 @@ pub async fn advance(
         experiments.iter().filter(is_own).partition(|one| one.is_finished());
     finished.sort_by_key(|one| Reverse(one.created()));
     for old in finished.into_iter().skip(schedule.spec["historyLimit"].as_u64().unwrap_or(HISTORY) as usize) {
-        client.delete::<Experiment>(old.namespace(), old.name(), &only(old.uid())).await?;
+        client.delete::<Object<EXPERIMENT>>(old.namespace(), old.name(), &only(old.uid())).await?;
     }
     if schedule.spec["suspend"] == true || schedule.is_stopped() {
         return Ok(None);
@@ -53,7 +53,7 @@ pub async fn advance(
             status = Status { last_time: Some(now), message: format!("the run of {due} was skipped") }
         }
         Ok(due) => {
-            let mut experiment: Experiment = schedule.child(
+            let mut experiment: Object<EXPERIMENT> = schedule.child(
                 format!("{}-{}", schedule.name(), due.as_second()),
                 schedule.spec["experiment"].clone(),
             );
@@ -76,7 +76,7 @@ pub async fn advance(
     Ok(None)
 }
 
-fn next_time(schedule: &Schedule, after: Timestamp) -> Result<Timestamp> {
+fn next_time<const SCHEDULE: usize>(schedule: &Object<SCHEDULE>, after: Timestamp) -> Result<Timestamp> {
     let spec = &schedule.spec;
     schedule
         .metadata

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use balsa_client::{Client, DeleteOptions, ListOptions, ObjectRef, Patch};
+use balsa_client::{Client, DeleteOptions, ListOptions, ObjectRef, Patch, Resource};
 use balsa_faults::Evidence;
 use balsa_machinery::chaos::{ALLOW_LABEL, AUTHOR, LAST_FAULT};
-use futures::future::{BoxFuture, join_all};
+use futures::future::join_all;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Namespace, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Preconditions;
@@ -18,20 +18,18 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::plan::Run;
-use super::{observe, orders};
+use super::{Site, machines, observe, orders};
 use crate::aim::{Aimed, Field};
-use crate::api::expectation::Subject;
-use crate::api::experiment::{Phase, Spec, Status};
+use crate::api::expectation::{Expectation, Subject};
+use crate::api::experiment::{DRY_RUN, Phase, Spec, Status};
 use crate::api::strike::{Entry, Order, Stage, Task};
-use crate::api::{Experiment, Strike};
-use crate::limits::{PATIENCE, REMARK_CHARS, REMARKS_PER_FAULT, RUNS_PER_NAMESPACE};
-
-/// Lists the names of the machines that have an API server.
-pub type ControlPlanes = Box<dyn Fn() -> BoxFuture<'static, Result<Vec<String>>> + Send + Sync>;
+use crate::api::{ClusterExperiment, Experiment, Strike};
+use crate::fleet::Fleet;
+use crate::limits::{LATENESS, PATIENCE, REMARK_CHARS, REMARKS_PER_FAULT, RUNS_PER_NAMESPACE};
 
 pub struct Step<'a> {
     pub client: &'a Client,
-    pub control_planes: &'a ControlPlanes,
+    pub site: &'a dyn Site,
     pub experiment: Experiment,
     pub strikes: Vec<Arc<Strike>>,
     /// The number of older experiments in its namespace that have not finished.
@@ -40,7 +38,7 @@ pub struct Step<'a> {
 
 impl Step<'_> {
     pub async fn take(mut self) -> Result<()> {
-        let (parsed, empty) = (Spec::parse(&self.experiment.spec), Spec::default());
+        let (parsed, empty) = (self.experiment.read_spec(), Spec::default());
         let mut run = Run {
             now: Timestamp::now(),
             spec: parsed.as_ref().unwrap_or(&empty),
@@ -55,7 +53,7 @@ impl Step<'_> {
         match run.status.phase {
             Phase::Pending => return self.begin(run).await,
             Phase::Checking | Phase::Running => {
-                observe::sample(self.client, self.experiment.namespace(), &mut run).await
+                observe::sample(self.client, &self.experiment, &mut run).await
             }
             Phase::Ending | Phase::Finished => {}
         }
@@ -74,19 +72,19 @@ impl Step<'_> {
 
     async fn veto(&self, run: &Run<'_>) -> Result<Option<String>> {
         let (experiment, is_new) = (&self.experiment, run.status.phase == Phase::Pending);
-        let labels = self
-            .client
-            .get::<Namespace>("", experiment.namespace())
-            .await?
-            .metadata
-            .labels
-            .unwrap_or_default();
+        let is_allowed = experiment.scope().is_empty()
+            || match self.client.get::<Namespace>("", experiment.scope()).await {
+                Err(error) if error.is_not_found() => false,
+                found => found?
+                    .metadata
+                    .labels
+                    .unwrap_or_default()
+                    .get(ALLOW_LABEL)
+                    .is_some_and(|value| value == "true"),
+            };
         let check = || {
             ensure!(!experiment.is_stopped(), "the run was stopped");
-            ensure!(
-                labels.get(ALLOW_LABEL).is_some_and(|value| value == "true"),
-                "the namespace no longer allows experiments"
-            );
+            ensure!(is_allowed, "the namespace no longer allows experiments");
             ensure!(
                 experiment.metadata.annotations.iter().any(|all| all.contains_key(AUTHOR)),
                 "the API server did not check the author's rights: upgrade all control planes"
@@ -100,6 +98,11 @@ impl Step<'_> {
                 !is_new || self.ahead < RUNS_PER_NAMESPACE,
                 "{RUNS_PER_NAMESPACE} experiments already run in this namespace"
             );
+            // Two of them could together cost the store its majority.
+            ensure!(
+                !is_new || self.ahead == 0 || !experiment.is_of_cluster(),
+                "another ClusterExperiment is running"
+            );
             Ok(())
         };
         Ok(check().err().map(|reason| reason.to_string()))
@@ -107,89 +110,134 @@ impl Step<'_> {
 
     async fn begin(&mut self, mut run: Run<'_>) -> Result<()> {
         run.begin(u32::deserialize(&self.experiment.spec["seed"]).unwrap_or_else(|_| rand::random()));
-        let (field, spec, mut strikes) = (self.field().await?, run.spec, Vec::new());
-        for (index, expectation) in spec.expect.iter().enumerate() {
-            let (Subject::Probe(probe), terms) = (&expectation.subject, &expectation.terms) else { continue };
-            let task = Task::Probe { probe: probe.clone(), every: terms.every.0, timeout: terms.timeout.0 };
-            match field
-                .prober(&terms.from, &spec.faults)
-                .and_then(|pod| pod.shots(&task, terms.container.as_slice()))
-            {
-                Ok(shots) => strikes.extend(orders::for_pods(
-                    &self.experiment,
-                    Entry::Expect(index),
-                    spec.longest(),
-                    &shots,
-                )),
-                Err(error) => {
-                    run.interrupt(&format!("expect[{index}] has no pod to probe from: {error}"));
-                    return self.save(&run.status).await;
-                }
-            }
+        let (field, mut fleet) = (self.field().await?, None);
+        if run.spec.needs_machines() {
+            let Some(ready) = self.fleet(&run, self.experiment.created() + LATENESS).await? else {
+                return Ok(());
+            };
+            fleet = Some(ready);
         }
+        let strikes = self
+            .prepare(&mut run, &field, fleet.as_ref())
+            .inspect_err(|error| run.interrupt(&format!("{error:#}")))
+            .unwrap_or_default();
         self.save(&run.status).await?;
         self.create(&strikes, &mut run).await
     }
 
+    /// Returns the Strikes of the expectations, or why the run cannot start.
+    fn prepare(&self, run: &mut Run, field: &Field, fleet: Option<&Fleet>) -> Result<Vec<Strike>> {
+        fleet.map(|fleet| machines::rehearse(fleet, run)).transpose()?;
+        let (spec, mut strikes) = (run.spec, Vec::new());
+        for (index, Expectation { subject, terms }) in spec.expect.iter().enumerate() {
+            match (subject, fleet) {
+                (Subject::Probe(probe), _) => {
+                    let task =
+                        Task::Probe { probe: probe.clone(), every: terms.every.0, timeout: terms.timeout.0 };
+                    let shots = field
+                        .prober(&terms.from, &spec.faults)
+                        .and_then(|pod| pod.shots(&task, terms.container.as_slice()));
+                    let shots = shots.with_context(|| format!("expect[{index}] has no pod to probe from"))?;
+                    strikes.extend(orders::for_pods(
+                        &self.experiment,
+                        Entry::Expect(index),
+                        spec.longest(),
+                        &shots,
+                    ));
+                }
+                (Subject::Store, Some(fleet)) => strikes.extend(self.store_check(fleet, run, index)?),
+                (Subject::Store | Subject::State(_), _) => {}
+            }
+        }
+        ensure!(self.experiment.spec["dryRun"] != true, DRY_RUN);
+        Ok(strikes)
+    }
+
     async fn strike(&mut self, mut run: Run<'_>, due: &[usize]) -> Result<()> {
-        let (field, mut all, mut of_servers) = (self.field().await?, Vec::new(), Vec::new());
+        let (field, mut fleet, faults) = (self.field().await?, None, &run.spec.faults);
+        if let Some(fault) = due.iter().map(|index| &faults[*index]).find(|fault| fault.machines.is_some()) {
+            let stored: Status = self.experiment.read_status()?;
+            let free = stored
+                .faults
+                .iter()
+                .filter_map(|other| other.end_time)
+                .fold(stored.since + fault.at, Timestamp::max);
+            let Some(ready) = self.fleet(&run, free + LATENESS).await? else { return Ok(()) };
+            fleet = Some(ready);
+        }
+        let (mut strikes, mut of_pods, mut of_machines) = (Vec::new(), Vec::new(), Vec::new());
         for &index in due {
-            let status = &mut run.status.faults[index];
-            let fault = &run.spec.faults[index];
-            if let Some(api) = fault.api.as_ref().filter(|_| !status.triggered) {
+            let (fault, status) = (&faults[index], &mut run.status.faults[index]);
+            let outcome = if let Some(fleet) = fleet.as_ref().filter(|_| fault.machines.is_some()) {
+                self.aim_at_machines(fleet, &mut run, index, &mut strikes)
+                    .map(|blow| of_machines.push((fleet, index, blow)))
+            } else if let Some(api) = fault.api.as_ref().filter(|_| !status.triggered) {
+                let (scope, machines) = (self.experiment.scope(), self.site.machines().await?);
                 let orders = orders::for_servers(
                     &self.experiment,
                     index,
                     fault.length,
-                    api,
-                    &(self.control_planes)().await?,
+                    &[api.resolve(scope)],
+                    &machines,
                 );
-                (status.what, status.strikes) = (api.describe(self.experiment.namespace()), orders.len());
-                of_servers.extend(orders);
-                continue;
-            }
-            match field.aim(fault, run.status.seed) {
-                Ok(aimed) => {
+                (status.what, status.strikes) = (api.describe(scope), orders.len());
+                strikes.extend(orders);
+                Ok(())
+            } else {
+                field.aim(fault, run.status.seed).map(|aimed| {
                     status.what = if status.triggered {
                         format!("{} after {}", aimed.what, status.what)
                     } else {
                         aimed.what.clone()
                     };
                     status.strikes += aimed.shots.len();
-                    all.push((index, aimed));
-                }
-                Err(error) => (status.problems, status.end_time) = (vec![error.to_string()], Some(run.now)),
+                    strikes.extend(orders::for_pods(
+                        &self.experiment,
+                        Entry::Faults(index),
+                        fault.length,
+                        &aimed.shots,
+                    ));
+                    of_pods.push((index, aimed));
+                })
+            };
+            if let Err(error) = outcome {
+                let status = &mut run.status.faults[index];
+                (status.problems, status.end_time) = (vec![format!("{error:#}")], Some(run.now));
             }
         }
         self.save(&run.status).await?;
-        self.create(&of_servers, &mut run).await?;
-        for (index, aimed) in all {
-            let fault = &run.spec.faults[index];
-            if fault.task.is_some() {
-                self.create(
-                    &orders::for_pods(&self.experiment, Entry::Faults(index), fault.length, &aimed.shots),
-                    &mut run,
-                )
-                .await?;
-                self.mark(
-                    &aimed,
-                    &format!("{} by experiment {} at {:.0}", fault.verb, self.experiment.name(), run.now),
-                )
-                .await;
-            } else {
-                let (status, mut problems) =
-                    (&mut run.status.faults[index], self.delete(&aimed, fault.grace).await);
-                status.evidence =
-                    Evidence::new((aimed.victims.len() - problems.len()) as u64, "pods deleted");
-                problems.truncate(REMARKS_PER_FAULT);
-                (status.problems, status.end_time) = (problems, Some(run.now));
-            }
+        self.create(&strikes, &mut run).await?;
+        for (index, aimed) in of_pods {
+            self.complete_pods(&mut run, index, &aimed).await;
+        }
+        for (fleet, index, blow) in of_machines {
+            self.complete(fleet, &mut run, index, &blow).await;
         }
         self.save(&run.status).await
     }
 
+    /// Does what the fault's Strikes do not.
+    async fn complete_pods(&self, run: &mut Run<'_>, index: usize, aimed: &Aimed<'_>) {
+        let (fault, status) = (&run.spec.faults[index], &mut run.status.faults[index]);
+        if fault.task.is_some() {
+            let marks = aimed
+                .victims
+                .iter()
+                .map(|pod| self.mark::<Pod>(self.experiment.scope(), &pod.name, Some(&pod.uid), &fault.verb));
+            join_all(Vec::from_iter(marks)).await;
+            return;
+        }
+        let mut problems = self.delete(aimed, fault.grace).await;
+        status.evidence = Evidence::new((aimed.victims.len() - problems.len()) as u64, "pods deleted");
+        problems.truncate(REMARKS_PER_FAULT);
+        (status.problems, status.end_time) = (problems, Some(run.now));
+    }
+
     async fn field(&self) -> Result<Field> {
-        let (namespace, all) = (self.experiment.namespace(), ListOptions::default());
+        if self.experiment.scope().is_empty() {
+            return Ok(Field::new(Vec::new(), Vec::new()));
+        }
+        let (namespace, all) = (self.experiment.scope(), ListOptions::default());
         Ok(Field::new(
             self.client.list(namespace, &all).await?.items,
             self.client.list(namespace, &all).await?.items,
@@ -204,20 +252,18 @@ impl Step<'_> {
         self.save(&run.status).await.and(Err(error.into()))
     }
 
-    /// Gives `balsa why` and the timeline a change of the pod that leads to the experiment.
-    async fn mark(&self, aimed: &Aimed<'_>, text: &str) {
-        let patches = aimed.victims.iter().map(|pod| async {
-            let patch =
-                Patch::Merge(json!({ "metadata": { "uid": pod.uid, "annotations": { LAST_FAULT: text } } }));
-            if let Err(error) = self
-                .client
-                .patch::<Pod>(&ObjectRef::new(self.experiment.namespace(), &pod.name), &patch)
-                .await
-            {
-                tracing::warn!(pod = pod.name, %error, "a struck pod was not annotated");
-            }
-        });
-        join_all(Vec::from_iter(patches)).await;
+    /// Gives `balsa why` and the timeline a change of the victim that leads to the experiment.
+    pub(super) async fn mark<K: Resource>(&self, namespace: &str, name: &str, uid: Option<&str>, verb: &str) {
+        let text = format!("{verb} by experiment {} at {:.0}", self.experiment.name(), Timestamp::now());
+        let mut patch = json!({ "metadata": { "annotations": { LAST_FAULT: text } } });
+        if let Some(uid) = uid {
+            patch["metadata"]["uid"] = uid.into();
+        }
+        if let Err(error) =
+            self.client.patch::<K>(&ObjectRef::new(namespace, name), &Patch::Merge(patch)).await
+        {
+            tracing::warn!(kind = K::KIND, name, %error, "a struck object was not annotated");
+        }
     }
 
     /// Returns the failures.
@@ -228,7 +274,7 @@ impl Step<'_> {
                 ..only(&pod.uid)
             };
             let error =
-                self.client.delete::<Pod>(self.experiment.namespace(), &pod.name, &options).await.err()?;
+                self.client.delete::<Pod>(self.experiment.scope(), &pod.name, &options).await.err()?;
             Some(format!("{:.REMARK_CHARS$}", error.to_string()))
         });
         join_all(Vec::from_iter(deletions)).await.into_iter().flatten().collect()
@@ -251,11 +297,16 @@ impl Step<'_> {
 
     async fn save(&mut self, status: &Status) -> Result<()> {
         if self.experiment.read_status::<Status>()? != *status {
-            self.experiment = self
-                .client
-                .update_status(&self.experiment.with_status(status))
-                .await
-                .context("write the status")?;
+            let updated = self.experiment.with_status(status);
+            let written = if updated.is_of_cluster() {
+                self.client
+                    .update_status::<ClusterExperiment>(&updated.cast())
+                    .await
+                    .map(|written| written.cast())
+            } else {
+                self.client.update_status(&updated).await
+            };
+            self.experiment = written.context("write the status")?;
         }
         Ok(())
     }

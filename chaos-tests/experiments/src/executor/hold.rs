@@ -17,9 +17,6 @@ use tokio_util::sync::CancellationToken;
 use crate::api::strike::{Report, Stage};
 use crate::limits::LATENESS;
 
-/// Called with this and a job's file, the running program must call [`holder::run`].
-pub const HOLDER_SUBCOMMAND: &str = "hold-fault";
-
 pub async fn run(
     folder: &Path,
     job: &Job,
@@ -60,14 +57,10 @@ async fn supervise(
     report: &watch::Sender<Report>,
     stop: &CancellationToken,
 ) -> Result<()> {
-    let (mut command, began) = (Command::new("/proc/self/exe"), Instant::now());
-    command.arg0("balsa").arg(HOLDER_SUBCOMMAND).arg(file).process_group(0);
-    let mut child = command
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .context("start the fault's process")?;
+    let (mut command, began) = (Command::from(holder::own_program(holder::SUBCOMMAND, file)), Instant::now());
+
+    let mut child =
+        command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().context("start the fault's process")?;
     let (input, mut lines) =
         (child.stdin.take(), BufReader::new(child.stdout.take().expect("it is piped")).lines());
     let listen = async {
@@ -90,15 +83,18 @@ async fn supervise(
     }
     let output = child.wait_with_output().await?;
     let is_in_pod = matches!(job.action, Action::Cpu { .. } | Action::Memory { .. } | Action::Fill { .. });
-    let cause = match output.status.signal() {
-        Some(_) if is_in_pod => "killed with the container or for lack of memory",
-        Some(signal) => bail!("the fault's process was killed by signal {signal}"),
-        None if !output.status.success() => {
-            bail!("{}", String::from_utf8_lossy(&output.stderr).trim().trim_start_matches("balsa: "))
-        }
-        None if began.elapsed() < job.length && !stop.is_cancelled() => "with the container",
-        None => return Ok(()),
-    };
+    let cause =
+        match output.status.signal() {
+            Some(_) if is_in_pod => "killed with the container or for lack of memory",
+            Some(signal) => bail!("the fault's process was killed by signal {signal}"),
+            None if !output.status.success() => {
+                bail!("{}", String::from_utf8_lossy(&output.stderr).trim().trim_start_matches("balsa: "))
+            }
+            None if began.elapsed() < job.length && !stop.is_cancelled() => {
+                if job.network_namespace.is_some() { "with the container" } else { "with the process" }
+            }
+            None => return Ok(()),
+        };
     report.send_modify(|report| report.note = format!("ended after {:.1?}, {cause}", began.elapsed()));
     Ok(())
 }

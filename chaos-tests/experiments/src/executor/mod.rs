@@ -1,20 +1,23 @@
-//! Carries out the Strikes of one node or API server, and reports what they did. It opens no port.
+//! Carries out the Strikes of one node, machine or API server, and reports what they did. It opens no port.
 
 mod client;
 mod hold;
+mod machine;
 mod probe;
 mod requests;
 mod resolver;
 mod sandbox;
+mod store;
 mod strike;
 
 use std::collections::HashMap;
 use std::net::IpAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use balsa_client::{Client, Event, Reflector, Scope};
 use balsa_faults::client::ClientFaults;
+use balsa_faults::holder;
 use futures::future::BoxFuture;
 use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
@@ -22,17 +25,20 @@ use tokio_util::sync::CancellationToken;
 use crate::api::Strike;
 use crate::api::strike::api_server;
 use crate::limits::STRIKES_PER_NODE;
-pub use hold::{HOLDER_SUBCOMMAND, recover};
+use crate::store_check;
+pub use hold::recover;
+pub use machine::{Component, Machine};
 
 pub struct Config {
     pub client: Client,
-    /// The name of the node, or of the API server's machine.
+    /// The name of the node, or of the machine.
     pub name: String,
     pub arena: Arena,
 }
 
 pub enum Arena {
     Pods(Pods),
+    Machine(Machine),
     Clients(ClientFaults),
 }
 
@@ -46,7 +52,8 @@ pub struct Pods {
 
 /// Runs until it is dropped, which ends all faults.
 pub fn run(config: Config) -> BoxFuture<'static, ()> {
-    let name = match config.arena {
+    let name = match &config.arena {
+        Arena::Machine(machine) => crate::api::strike::machine(&config.name, &machine.uid),
         Arena::Pods(_) => config.name.clone(),
         Arena::Clients(_) => api_server(&config.name),
     };
@@ -72,4 +79,14 @@ pub fn run(config: Config) -> BoxFuture<'static, ()> {
         }
     };
     Box::pin(async { tokio::join!(reflector.run(CancellationToken::new()), dispatch).1 })
+}
+
+/// Runs a process that an executor has started. Returns `None` for any other subcommand.
+pub fn run_child(subcommand: &str, path: &Path) -> Option<anyhow::Result<()>> {
+    match subcommand {
+        holder::SUBCOMMAND => Some(holder::run(path)),
+        holder::GUARD_SUBCOMMAND => Some(holder::guard(path)),
+        store_check::SUBCOMMAND => Some(store_check::run(path)),
+        _ => None,
+    }
 }

@@ -85,6 +85,7 @@ impl Sandbox {
         let mut processes = vec![(self.pid, self.id.clone())];
         match &mut action {
             Action::Network { .. } => {}
+            Action::Suspend {} => anyhow::bail!("the Strike was sent to the wrong component"),
             Action::Fill { path } => {
                 let mut mounts = self
                     .containers(&order.containers)
@@ -117,7 +118,7 @@ impl Sandbox {
             id: rand::random(),
             length: order.length,
             action,
-            network_namespace: self.network_namespace.clone(),
+            network_namespace: Some(self.network_namespace.clone()),
             has_ipv6: self.has_ipv6,
             processes,
         })

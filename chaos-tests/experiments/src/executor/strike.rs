@@ -10,13 +10,14 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::sandbox::Sandbox;
-use super::{Arena, Config, client, hold, probe};
+use super::{Arena, Config, client, hold, machine, probe, store};
 use crate::api::Strike;
 use crate::api::strike::{Order, Report, Stage, Task};
 use crate::limits::{LATENESS, PATIENCE, REPORT_INTERVAL, STRIKES_PER_NODE};
+use crate::store_check;
 
 /// It closes when the Strike is deleted.
-type Versions = watch::Receiver<Arc<Strike>>;
+pub type Versions = watch::Receiver<Arc<Strike>>;
 
 pub async fn run(config: Arc<Config>, slots: Arc<Semaphore>, versions: Versions) {
     let strike = versions.borrow().clone();
@@ -26,7 +27,9 @@ pub async fn run(config: Arc<Config>, slots: Arc<Semaphore>, versions: Versions)
         return;
     }
     let task = async {
-        ensure!(stage == Stage::Pending, "the node restarted, which ended it early");
+        if stage != Stage::Pending {
+            return resume(&config, &strike, &report, &stop).await;
+        }
         let _slot = slots
             .try_acquire()
             .with_context(|| format!("the node already has {STRIKES_PER_NODE} faults and probes"))?;
@@ -40,7 +43,7 @@ pub async fn run(config: Arc<Config>, slots: Arc<Semaphore>, versions: Versions)
             Timestamp::now() < strike.created() + PATIENCE,
             "it reached the node too late, or the node's clock is ahead"
         );
-        carry_out(&config, &strike, &report, &stop).await
+        carry_out(&config, &strike, versions.clone(), &report, &stop).await
     };
     let work = async {
         let problem = task.await.err().map(|error| format!("{error:#}")).unwrap_or_default();
@@ -53,9 +56,26 @@ pub async fn run(config: Arc<Config>, slots: Arc<Semaphore>, versions: Versions)
     tokio::join!(work, follow, publish(&config, versions.clone(), report.subscribe()));
 }
 
+/// Continues a task that an earlier life of this process claimed.
+async fn resume(
+    config: &Config,
+    strike: &Strike,
+    report: &watch::Sender<Report>,
+    stop: &CancellationToken,
+) -> Result<()> {
+    match (&config.arena, Task::deserialize(&strike.spec["task"])?) {
+        (Arena::Machine(machine), Task::CheckStore { .. }) => {
+            store::follow(&store::folder(&machine.jobs_dir, strike.uid()), report, stop).await
+        }
+        (Arena::Machine(_), Task::KillComponents { .. }) => machine::count_dead(report).await,
+        _ => bail!("the node restarted, which ended it early"),
+    }
+}
+
 async fn carry_out(
     config: &Config,
     strike: &Strike,
+    versions: Versions,
     report: &watch::Sender<Report>,
     stop: &CancellationToken,
 ) -> Result<()> {
@@ -69,7 +89,27 @@ async fn carry_out(
             client::hold(faults.arm(fault, revision), order.length, report, stop).await;
             Ok(())
         }
-        (Arena::Clients(_), _) | (Arena::Pods(_), Task::Client(_)) => {
+        (Arena::Machine(machine), Task::CheckStore { members, seed }) => {
+            let folder = store::folder(&machine.jobs_dir, strike.uid());
+            let job = store_check::Job {
+                owner: machine.uid.clone(),
+                members,
+                credentials: machine.store.clone(),
+                seed,
+                length: order.length,
+            };
+            store::start(&folder, &job).await?;
+            store::follow(&folder, report, stop).await
+        }
+        (Arena::Machine(machine), _) => machine.strike(&order, versions, report, stop).await,
+        (Arena::Clients(_), _)
+        | (
+            Arena::Pods(_),
+            Task::Client(_)
+            | Task::KillComponents { .. }
+            | Task::PauseComponents { .. }
+            | Task::CheckStore { .. },
+        ) => {
             bail!("the Strike was sent to the wrong component")
         }
         (Arena::Pods(config), Task::Kill {}) => {

@@ -8,7 +8,8 @@ use anyhow::{Context, Result};
 use balsa_lab::Condition;
 use balsa_lab::cluster::{KubeCluster, balancer, init, state};
 use balsa_lab::disk::{Metadata, server};
-use balsa_lab::faults::{self, Arena, Verb as Fault};
+use balsa_lab::faults::degrade::Degrade;
+use balsa_lab::faults::{self, Arena};
 use balsa_lab::scenario::Disk;
 use balsa_lab::topology::{Kind, Topology};
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -63,6 +64,17 @@ enum Verb {
     /// Forward TCP connections to the API servers that are ready
     #[command(hide = true)]
     Balancer(balancer::Args),
+    /// Delay the packets of one machine
+    #[command(hide = true)]
+    Hold { job: PathBuf },
+}
+
+#[derive(Subcommand)]
+enum Fault {
+    #[command(flatten)]
+    Plain(faults::Verb),
+    #[command(flatten)]
+    Degrade(Degrade),
 }
 
 fn main() -> ExitCode {
@@ -79,8 +91,8 @@ fn main() -> ExitCode {
 
 /// The value of `--shape` as it was typed, for [`faults::Fault::with_shape`].
 fn shape_name(matches: &ArgMatches) -> Option<&str> {
-    let partition = matches.subcommand_matches("fault")?.subcommand_matches("partition")?;
-    partition.get_raw("shape")?.next()?.to_str()
+    let (_, fault) = matches.subcommand_matches("fault")?.subcommand()?;
+    fault.try_get_raw("shape").ok()??.next()?.to_str()
 }
 
 fn run(Arguments { folder, verb }: Arguments, shape: Option<&str>) -> Result<()> {
@@ -111,11 +123,19 @@ fn run(Arguments { folder, verb }: Arguments, shape: Option<&str>) -> Result<()>
         Verb::Machine { data } => init::run(&data).map(|never| match never {}),
         Verb::Disk { place, metadata } => server::serve(&place, metadata).map(|never| match never {}),
         Verb::Balancer(arguments) => balance(arguments),
+        Verb::Hold { job } => balsa_faults::unattended::hold(&job),
     }
 }
 
 fn aim(cluster: &mut KubeCluster, verb: &Fault, shape: Option<&str>) -> Result<u64> {
-    let fault = verb.aim(cluster, &mut StdRng::from_rng(&mut rand::rng()))?.with_shape(shape, cluster);
+    let (verb, degrade) = match verb {
+        Fault::Plain(verb) => (verb.clone(), None),
+        Fault::Degrade(degrade) => (degrade.partition(), Some(degrade)),
+    };
+    let fault = verb
+        .aim(cluster, &mut StdRng::from_rng(&mut rand::rng()))?
+        .with_shape(shape, cluster)
+        .degraded(degrade);
     println!("{}", fault.what(cluster));
     Ok(faults::note(cluster, fault))
 }

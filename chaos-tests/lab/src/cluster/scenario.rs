@@ -33,7 +33,7 @@ pub struct ClusterScenario {
     #[serde(default = "three_seconds", deserialize_with = "duration::deserialize")]
     pub request_timeout: Duration,
     pub workloads: Vec<Workload>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "crate::scenario::notation::plans")]
     pub faults: Vec<Plan>,
     /// Those that have something to say about the workloads, if left out.
     #[serde(default)]

@@ -9,10 +9,12 @@ pub mod arena;
 pub mod certificate_expiry;
 pub mod clock_step;
 pub mod corrupt;
+pub mod degrade;
 pub mod disk_trouble;
 #[cfg(test)]
 pub(crate) mod faults_test;
 pub mod kill;
+mod links;
 pub mod member_replace;
 pub mod move_leader;
 pub mod partition;

@@ -25,7 +25,7 @@ use crate::disk::{Survivors, Trouble};
 use crate::topology::Role;
 use crate::{Release, duration};
 
-const TARGET_HELP: &str = "Machines such as m1,w1; a component such as m1/store; or leader, follower, one (a random store member), \
+pub(super) const TARGET_HELP: &str = "Machines such as m1,w1; a component such as m1/store; or leader, follower, one (a random store member), \
     minority, majority, worker, apiserver or all";
 
 /// The first line of each is its help on the command line.
@@ -310,6 +310,6 @@ fn follower() -> Target {
     Target::Follower
 }
 
-fn target(text: &str) -> Result<Target, String> {
+pub(super) fn target(text: &str) -> Result<Target, String> {
     Target::try_from(text.to_owned())
 }

@@ -3,18 +3,14 @@
 use anyhow::{Context, Result};
 use serde::Deserialize;
 
+use super::notation::Entry;
 use crate::faults::{Arena, Fault};
 
 /// Read from the same text as the scenario, whose parser rejects unknown words.
 #[derive(Clone, Debug, Default, Deserialize)]
 pub struct Extras {
     #[serde(default)]
-    faults: Vec<PlanExtras>,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-struct PlanExtras {
-    shape: Option<String>,
+    faults: Vec<Entry>,
 }
 
 impl Extras {
@@ -24,7 +20,12 @@ impl Extras {
 
     /// Completes a fault that comes from the scenario's plan with this index.
     pub(super) fn apply(&self, plan: usize, fault: Fault, arena: &dyn Arena) -> Fault {
-        fault.with_shape(self.faults.get(plan).and_then(|plan| plan.shape.as_deref()), arena)
+        let Some(entry) = self.faults.get(plan) else { return fault };
+        fault.with_shape(entry.shape.as_deref(), arena).degraded(entry.degrade.as_ref())
+    }
+
+    pub(super) fn verb(&self, plan: usize) -> Option<&str> {
+        Some(&self.faults.get(plan)?.verb)
     }
 }
 

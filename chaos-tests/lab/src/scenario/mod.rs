@@ -6,6 +6,7 @@
 
 pub mod extras;
 pub mod finish;
+pub(crate) mod notation;
 pub mod run;
 pub mod schedule;
 pub mod strikes;
@@ -46,7 +47,7 @@ pub struct Scenario {
     #[serde(default = "one_second", deserialize_with = "duration::deserialize")]
     pub request_timeout: Duration,
     pub workloads: Vec<Workload>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "crate::scenario::notation::plans")]
     pub faults: Vec<Plan>,
     /// Those that have something to say about the workloads, if left out.
     #[serde(default)]
@@ -160,7 +161,17 @@ impl Scenario {
 
 /// The library that ships.
 pub fn library() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name("scenarios")
+    installed_library().unwrap_or(Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name("scenarios"))
+}
+
+/// How the user calls this program, for the commands in messages.
+pub fn command() -> &'static str {
+    if installed_library().is_some() { "balsa chaos" } else { "./dev chaos" }
+}
+
+/// The package has the scenarios beside its programs.
+fn installed_library() -> Option<PathBuf> {
+    Some(std::env::current_exe().ok()?.with_file_name("scenarios")).filter(|folder| folder.is_dir())
 }
 
 /// Text of a scenario: a file's path, or the name of one of the library.
@@ -168,7 +179,7 @@ pub fn find(name: &str) -> Result<String> {
     let path = Path::new(name);
     let path = if path.exists() { path.to_owned() } else { library().join(format!("{name}.yaml")) };
     std::fs::read_to_string(&path).with_context(|| {
-        format!("{name} is neither a file nor a scenario of the library: see ./dev chaos list")
+        format!("{name} is neither a file nor a scenario of the library: see {} list", command())
     })
 }
 

@@ -64,7 +64,7 @@ struct Run<'a> {
     recorder: Recorder,
 }
 
-/// [`run_with`] no extras: the shapes `port_refused` and `port_dropped` act as `deaf`.
+/// [`run_with`] no extras: the shapes `port_refused` and `port_dropped` act as `deaf`, and `loss` and `delay` as partitions.
 pub fn run(scenario: &Scenario, options: &Options) -> Result<History> {
     run_with(scenario, &Extras::default(), options)
 }

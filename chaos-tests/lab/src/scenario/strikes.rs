@@ -123,7 +123,7 @@ impl Strikes {
     fn unstruck(&self, verb: &str, plan: usize) -> FaultRecord {
         let now = self.recorder.now_us();
         FaultRecord {
-            verb: verb.to_owned(),
+            verb: self.extras.verb(plan).unwrap_or(verb).to_owned(),
             what: String::new(),
             members: Vec::new(),
             from_us: now,
