@@ -16,7 +16,7 @@ use balsa_lab::cluster::sabotage::Sabotage;
 use balsa_lab::cluster::{self, ClusterScenario};
 use balsa_lab::scenario::extras::Extras;
 use balsa_lab::scenario::run::{INTERRUPTED, Options, run_with, version, watch_for_interruption};
-use balsa_lab::scenario::{Scenario, find, library};
+use balsa_lab::scenario::{Scenario, command, find, library};
 use balsa_lab::{Target, duration};
 use clap::{Parser, Subcommand, ValueEnum};
 use serde::{Deserialize, Serialize};
@@ -130,8 +130,9 @@ impl Any {
         match self {
             Self::Store(scenario) => ensure!(
                 bugs.is_empty(),
-                "--sabotage: {} is a store scenario; plant bugs in the store with ./dev chaos sim --sabotage",
-                scenario.name
+                "--sabotage: {} is a store scenario; plant bugs in the store with {} sim --sabotage",
+                scenario.name,
+                command()
             ),
             Self::Cluster(scenario) => scenario.sabotage.extend(bugs),
         }
@@ -232,14 +233,14 @@ fn run_one(lab: &Lab, name: &str, scenario: &Any, text: &str, seed: u64) -> Resu
         println!("sabotage {}: {seen} by {}", bug.name(), bug.caught_by().0);
     }
     if verdict.exit_code() != 0 {
-        println!("AGAIN {}\nJUDGE ./dev chaos check {}", again(lab, name, seed), folder.display());
+        println!("AGAIN {}\nJUDGE {} check {}", again(lab, name, seed), command(), folder.display());
     }
     Ok(verdict.exit_code())
 }
 
 /// The command that makes the same run again.
 fn again(lab: &Lab, name: &str, seed: u64) -> String {
-    let mut command = format!("./dev chaos lab {name} --seed {seed}");
+    let mut command = format!("{} lab {name} --seed {seed}", command());
     if lab.target == Kind::Etcd {
         command += &format!(" --target etcd --etcd-binary {}", lab.etcd_binary.display());
     }

@@ -29,6 +29,7 @@ const SECONDS_PER_MINUTE: f64 = 60.0;
 #[derive(Parser, Clone)]
 #[command(
     name = "chaos sim",
+    bin_name = "chaos sim",
     about = "Run the store on a simulated clock, network and disk, reproducibly from a seed"
 )]
 struct Arguments {
@@ -273,6 +274,10 @@ fn tell(progress: &Progress, began: Instant, stays: bool) {
 }
 
 fn commit() -> String {
+    // `balsa chaos sim` sets it, since the current directory may be another project's checkout.
+    if let Ok(version) = std::env::var("BALSA_VERSION") {
+        return version;
+    }
     let git = std::process::Command::new("git").args(["rev-parse", "--short", "HEAD"]).output();
     let text = git.ok().filter(|git| git.status.success()).map(|git| git.stdout);
     text.map_or("unknown".to_owned(), |text| String::from_utf8_lossy(&text).trim().to_owned())

@@ -54,7 +54,12 @@ impl Experiment {
 
     pub(super) fn replay(&self) -> String {
         let options = &self.options;
-        let mut command = format!("./dev chaos sim --seed {} --members {}", options.seed, options.members);
+        let mut command = format!(
+            "{} sim --seed {} --members {}",
+            balsa_lab::scenario::command(),
+            options.seed,
+            options.members
+        );
         match &options.faults {
             Faults::All => {}
             Faults::Only(keep) => {

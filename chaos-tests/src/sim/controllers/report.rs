@@ -43,7 +43,7 @@ pub fn check(folder: &Path) -> Result<Verdict> {
 }
 
 fn replay(options: &Options) -> String {
-    let mut command = format!("./dev chaos sim controllers --seed {}", options.seed);
+    let mut command = format!("{} sim controllers --seed {}", balsa_lab::scenario::command(), options.seed);
     if let Some(kept) = &options.faults {
         let kept = Vec::from_iter(kept.iter().map(ToString::to_string)).join(",");
         command += &format!(" --faults {}", if kept.is_empty() { "none" } else { &kept });
