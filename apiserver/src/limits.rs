@@ -65,6 +65,8 @@ pub const WATCH_MIN_TIMEOUT: Duration = Duration::from_secs(1800);
 pub const WINDOW_EVENTS: usize = 8192;
 /// … and by size of the objects they hold. At least [`WINDOW_MIN_EVENTS`] are always kept.
 pub const WINDOW_BYTES: usize = 8 * 1024 * 1024;
+/// A large resource's window is at least its size divided by this, so that it outlasts a client's list of it.
+pub(crate) const WINDOW_SHARE: usize = 8;
 pub const WINDOW_MIN_EVENTS: usize = 256;
 /// Events copied out of a window per lock: bounds how long the reflector can be held up.
 pub const WINDOW_BATCH: usize = 256;

@@ -7,6 +7,7 @@
 use std::collections::HashMap;
 
 use serde_json::Value;
+use smol_str::SmolStr;
 
 const MIRROR_ANNOTATION: &str = "kubernetes.io/config.mirror";
 
@@ -22,59 +23,66 @@ pub enum Target {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Edge {
-    node: String,
     target: Target,
-    namespace: String,
-    name: String,
+    namespace: SmolStr,
+    name: SmolStr,
 }
 
 #[derive(Default)]
 pub struct NodeGraph {
-    pods: HashMap<(String, String), Vec<Edge>>,
-    /// How many pods hold each edge.
-    edges: HashMap<Edge, usize>,
+    /// With the pod's node.
+    pods: HashMap<(SmolStr, SmolStr), (SmolStr, Box<[Edge]>)>,
+    /// How many of each node's pods hold each edge.
+    edges: HashMap<SmolStr, HashMap<Edge, usize>>,
 }
 
 impl NodeGraph {
     pub fn put_pod(&mut self, namespace: &str, name: &str, pod: &Value) {
         self.remove_pod(namespace, name);
         let Some(node) = pod["spec"]["nodeName"].as_str().filter(|node| !node.is_empty()) else { return };
-        let edges: Vec<Edge> = references(name, pod)
-            .into_iter()
-            .map(|(target, name)| Edge {
-                node: node.to_owned(),
-                target,
-                namespace: namespace.to_owned(),
-                name,
-            })
-            .collect();
+        let namespace = SmolStr::new(namespace);
+        let edges = Box::<[_]>::from_iter(references(name, pod).into_iter().map(|(target, name)| Edge {
+            target,
+            namespace: namespace.clone(),
+            name: name.into(),
+        }));
+        let counts = self.edges.entry(node.into()).or_default();
         for edge in &edges {
-            *self.edges.entry(edge.clone()).or_default() += 1;
+            *counts.entry(edge.clone()).or_default() += 1;
         }
-        self.pods.insert((namespace.to_owned(), name.to_owned()), edges);
+        self.pods.insert((namespace, name.into()), (node.into(), edges));
     }
 
     pub fn remove_pod(&mut self, namespace: &str, name: &str) {
-        let Some(edges) = self.pods.remove(&(namespace.to_owned(), name.to_owned())) else { return };
+        let Some((node, edges)) = self.pods.remove(&(namespace.into(), name.into())) else { return };
+        let counts = self.edges.get_mut(&node).expect("every pod has an edge to itself");
         for edge in edges {
-            let count = self.edges.get_mut(&edge).expect("every edge of a pod is counted");
+            let count = counts.get_mut(&edge).expect("every edge of a pod is counted");
             *count -= 1;
             if *count == 0 {
-                self.edges.remove(&edge);
+                counts.remove(&edge);
             }
+        }
+        if counts.is_empty() {
+            self.edges.remove(&node);
         }
     }
 
     /// Namespace and name of the claims that the node's pods use.
     pub fn claims(&self, node: &str) -> Vec<(String, String)> {
-        let claims = self.edges.keys().filter(|edge| edge.node == node && edge.target == Target::Claim);
-        claims.map(|edge| (edge.namespace.clone(), edge.name.clone())).collect()
+        let claims = self
+            .edges
+            .get(node)
+            .into_iter()
+            .flat_map(HashMap::keys)
+            .filter(|edge| edge.target == Target::Claim);
+        claims.map(|edge| (edge.namespace.to_string(), edge.name.to_string())).collect()
     }
 
     pub fn reaches(&self, node: &str, target: Target, namespace: &str, name: &str) -> bool {
-        let edge =
-            Edge { node: node.to_owned(), target, namespace: namespace.to_owned(), name: name.to_owned() };
-        self.edges.contains_key(&edge)
+        self.edges.get(node).is_some_and(|edges| {
+            edges.contains_key(&Edge { target, namespace: namespace.into(), name: name.into() })
+        })
     }
 }
 

@@ -12,12 +12,14 @@
 //! In: one etcd watch over the whole prefix (`reflector`), demultiplexed by key. Out: ordered snapshots for
 //! lists, windows for watches, `wait_for` for reads that must see a revision.
 
+mod by_node;
 pub mod encode;
 mod joining;
 pub mod object;
 mod reflector;
 pub mod resource;
 mod stored;
+pub(crate) mod topics;
 pub(crate) mod track;
 pub mod window;
 
@@ -25,6 +27,8 @@ pub mod window;
 mod canonical_test;
 #[cfg(test)]
 mod encodings_test;
+#[cfg(test)]
+mod indexes_test;
 #[cfg(test)]
 mod stored_test;
 
@@ -54,6 +58,10 @@ pub trait Reader: Send + Sync {
     fn list(&self, kind: &Kind, namespace: &str) -> Vec<Arc<CachedObject>>;
     /// Equal means that no object of the kind has changed, also if the store went back to an earlier revision.
     fn version(&self, kind: &Kind) -> u64;
+    /// Returns the events of a built-in kind from `position` on, and moves it to their end. After `None`, the caller must list.
+    fn events(&self, _kind: &Kind, _position: &mut Option<Position>) -> Option<Vec<Arc<Event>>> {
+        None
+    }
     /// An error if `list` leaves out an object that cannot be read.
     fn complete(&self, _kind: &Kind) -> Result<(), ApiError> {
         Ok(())
@@ -223,6 +231,10 @@ impl Cache {
 }
 
 impl Reader for Cache {
+    fn events(&self, kind: &Kind, position: &mut Option<Position>) -> Option<Vec<Arc<Event>>> {
+        self.resource(kind)?.read_to_end(position)
+    }
+
     fn get(&self, kind: &Kind, namespace: &str, name: &str) -> Option<Arc<CachedObject>> {
         self.resource(kind)?.snapshot().get(namespace, name)
     }

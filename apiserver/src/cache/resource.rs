@@ -1,7 +1,7 @@
 //! One resource in the cache: an immutable ordered snapshot for lists, and the window for watches.
 //!
 //! Only the reflector writes. Readers load the snapshot without a lock; the window's lock is held for the copy
-//! of a batch of pointers. Order of a change: window, snapshot, then the news to watchers.
+//! of a batch of pointers. The window, the index of nodes and the snapshot change together, under that lock.
 
 use std::ops::Bound;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,11 +11,13 @@ use arc_swap::ArcSwap;
 use balsa_kinds::kinds::Kind;
 use balsa_schema::error::ApiError;
 use imbl::OrdMap;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use smol_str::SmolStr;
 use tokio::sync::watch;
 
+use super::by_node::ByNode;
 use super::object::{CachedObject, object_key};
+use super::topics::Topic;
 use super::window::{Event, Lost, Position, Window};
 
 pub type Objects = OrdMap<SmolStr, Arc<CachedObject>>;
@@ -94,12 +96,17 @@ pub struct ResourceCache {
     /// The kind whose hooks read stored objects.
     pub kind: Arc<Kind>,
     snapshot: ArcSwap<Snapshot>,
-    window: Mutex<Window>,
+    indexes: Mutex<Indexes>,
     news: watch::Sender<u64>,
     /// Changes so far.
     events: AtomicU64,
     /// Set when the reflector stops updating this one. `None` inside means that the resource was removed.
     successor: OnceLock<Option<Arc<ResourceCache>>>,
+}
+
+struct Indexes {
+    window: Window,
+    by_node: ByNode,
 }
 
 impl ResourceCache {
@@ -108,7 +115,7 @@ impl ResourceCache {
             prefix: SmolStr::new(prefix),
             kind,
             snapshot: ArcSwap::from_pointee(Snapshot::default()),
-            window: Mutex::new(Window::new(0)),
+            indexes: Mutex::new(Indexes { window: Window::new(0), by_node: ByNode::default() }),
             news: watch::channel(0).0,
             events: AtomicU64::new(0),
             successor: OnceLock::new(),
@@ -145,30 +152,76 @@ impl ResourceCache {
     }
 
     pub fn position_after(&self, revision: u64) -> Result<Position, u64> {
-        self.window.lock().position_after(revision)
+        self.indexes.lock().window.position_after(revision)
     }
 
     pub fn read(&self, position: &mut Position, out: &mut Vec<Arc<Event>>) -> Result<(), Lost> {
+        self.read_about(None, position, out)
+    }
+
+    pub(crate) fn read_about(
+        &self,
+        topic: Option<&Topic>,
+        position: &mut Position,
+        out: &mut Vec<Arc<Event>>,
+    ) -> Result<(), Lost> {
         if self.successor.get().is_some() {
             return Err(Lost);
         }
-        self.window.lock().read(position, out)
+        self.indexes.lock().window.read_about(topic, position, out)
+    }
+
+    pub(super) fn read_to_end(&self, position: &mut Option<Position>) -> Option<Vec<Arc<Event>>> {
+        let window = &self.indexes.lock().window;
+        window.all_from(position.replace(window.end())?)
+    }
+
+    /// Like [`Self::subscribe`], for the changes of one topic. The caller must [`Self::leave`] it later.
+    pub(crate) fn follow(&self, topic: Topic) -> watch::Receiver<u64> {
+        self.indexes.lock().window.follow(topic)
+    }
+
+    pub(crate) fn leave(&self, topic: &Topic) {
+        self.indexes.lock().window.topics.leave(topic);
+    }
+
+    /// Like [`Self::snapshot`], but may leave out the objects of other topics.
+    pub(crate) fn snapshot_about(&self, topic: Option<&Topic>) -> Arc<Snapshot> {
+        let (all, keys) = match topic {
+            None => return self.snapshot(),
+            Some(Topic::Object { namespace, name }) => (self.snapshot(), vec![object_key(namespace, name)]),
+            Some(Topic::Node(node)) => {
+                let indexes = self.indexes.lock();
+                (self.snapshot(), indexes.by_node.keys(node).cloned().collect())
+            }
+        };
+        let objects = keys
+            .into_iter()
+            .filter_map(|key| all.objects.get(&key).cloned().map(|object| (key, object)))
+            .collect();
+        Arc::new(Snapshot { objects, ..Snapshot::clone(&all) })
     }
 
     /// Reflector only: the changes of one batch, and the state after them.
     pub(crate) fn publish(&self, events: Vec<Arc<Event>>, snapshot: Snapshot) {
         self.events.fetch_add(events.len() as u64, Ordering::Relaxed);
-        {
-            let mut window = self.window.lock();
-            events.into_iter().for_each(|event| window.push(event));
+        let mut indexes = self.indexes.lock();
+        indexes.window.resource_size = (snapshot.objects.len(), snapshot.bytes as usize);
+        for event in events {
+            indexes.by_node.apply(&event);
+            indexes.window.push(event);
         }
-        self.show(snapshot);
+        self.show(snapshot, indexes);
     }
 
     /// Reflector only: starts over from the whole state; every watcher is ended.
     pub(super) fn reset(&self, snapshot: Snapshot) {
-        self.window.lock().reset(snapshot.last_change);
-        self.show(snapshot);
+        let mut by_node = ByNode::default();
+        snapshot.objects.values().for_each(|object| by_node.add(object));
+        let mut indexes = self.indexes.lock();
+        indexes.window.reset(snapshot.last_change);
+        indexes.by_node = by_node;
+        self.show(snapshot, indexes);
     }
 
     /// Reflector only. Requests in flight may still hold this resource: they get the successor's objects, and their watches end.
@@ -177,9 +230,10 @@ impl ResourceCache {
         self.reset(Snapshot { last_change: revision, ..Snapshot::default() });
     }
 
-    fn show(&self, snapshot: Snapshot) {
+    fn show(&self, snapshot: Snapshot, indexes: MutexGuard<'_, Indexes>) {
         let version = self.snapshot.load().version + 1;
-        self.snapshot.store(Arc::new(Snapshot { version, ..snapshot }));
+        let _freed_after_the_lock = self.snapshot.swap(Arc::new(Snapshot { version, ..snapshot }));
+        drop(indexes);
         self.news.send_modify(|count| *count += 1);
     }
 }

@@ -1,16 +1,16 @@
-//! Finds the cached objects of one kind that changed since the last call. An unchanged one costs a comparison of pointers.
+//! Finds the cached objects of one kind that changed since the last call. It reads their events, or else compares pointers with a list.
 //!
 //! Contract: after [`Tracker::changes`] returned, its caller has seen every object at the revision that it had
 //! at some moment after the call began. An equal version means nothing to do, which is the usual case.
 //! Objects are told apart as the cache holds them, not by revision: that of a restored store may come again.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use balsa_kinds::kinds::{self, Kind};
 use smol_str::SmolStr;
 
-use super::object::object_key;
-use super::{CachedObject, Reader};
+use super::{CachedObject, EventKind, Position, Reader};
 
 pub enum Change {
     Put(Arc<CachedObject>),
@@ -20,25 +20,9 @@ pub enum Change {
 pub struct Tracker {
     kind: &'static Kind,
     seen_version: Option<u64>,
-    /// In the order of the cache's lists.
-    seen: Vec<Seen>,
-}
-
-struct Seen {
-    namespace: SmolStr,
-    name: SmolStr,
+    position: Option<Position>,
     /// Weak, so that nothing is kept that the cache has dropped.
-    object: Weak<CachedObject>,
-}
-
-impl Seen {
-    fn key(&self) -> SmolStr {
-        object_key(&self.namespace, &self.name)
-    }
-
-    fn is(&self, object: &Arc<CachedObject>) -> bool {
-        std::ptr::eq(self.object.as_ptr(), Arc::as_ptr(object))
-    }
+    seen: BTreeMap<SmolStr, Weak<CachedObject>>,
 }
 
 impl Tracker {
@@ -46,7 +30,7 @@ impl Tracker {
     pub fn new(group: &str, plural: &str) -> Self {
         let kind =
             kinds::lookup(group, "v1", plural).expect("the table of kinds holds every kind tracked here");
-        Self { kind, seen_version: None, seen: Vec::new() }
+        Self { kind, seen_version: None, position: None, seen: BTreeMap::new() }
     }
 
     pub fn is_current(&self, reader: &dyn Reader) -> bool {
@@ -59,27 +43,34 @@ impl Tracker {
         if self.seen_version == Some(version) {
             return Vec::new();
         }
-        let objects = reader.list(self.kind, "");
-        let mut before =
-            std::mem::replace(&mut self.seen, Vec::with_capacity(objects.len())).into_iter().peekable();
-        let (mut removed, mut put) = (Vec::new(), Vec::new());
-        for object in objects {
-            while let Some(gone) = before.next_if(|seen| !seen.is(&object) && seen.key() < object.key()) {
-                removed.push(gone);
-            }
-            match before.next_if(|seen| seen.is(&object) || seen.key() == object.key()) {
-                Some(seen) if seen.is(&object) => self.seen.push(seen),
-                _ => {
-                    let (namespace, name) = (object.namespace.clone(), object.name.clone());
-                    self.seen.push(Seen { namespace, name, object: Arc::downgrade(&object) });
-                    put.push(Change::Put(object));
-                }
-            }
-        }
         self.seen_version = Some(version);
-        // Removals come first, so that a list in another order costs time and loses nothing.
-        let removed = removed.into_iter().chain(before);
-        removed.map(|Seen { namespace, name, .. }| Change::Removed { namespace, name }).chain(put).collect()
+        // The last entry of a key counts.
+        let mut newest = BTreeMap::new();
+        if let Some(events) = reader.events(self.kind, &mut self.position) {
+            newest.extend(events.iter().map(|event| {
+                (event.object.key(), (event.kind != EventKind::Deleted).then(|| event.object.clone()))
+            }));
+        } else {
+            newest.extend(self.seen.keys().map(|key| (key.clone(), None)));
+            newest.extend(reader.list(self.kind, "").into_iter().map(|object| (object.key(), Some(object))));
+        }
+        let mut changes =
+            Vec::from_iter(newest.into_iter().filter_map(|(key, object)| self.note(key, object)));
+        // A new object may have taken over what a removed one held.
+        changes.sort_by_key(|change| matches!(change, Change::Put(_)));
+        changes
+    }
+
+    fn note(&mut self, key: SmolStr, object: Option<Arc<CachedObject>>) -> Option<Change> {
+        let Some(object) = object else {
+            let (namespace, name) = key.split_once('/').unwrap_or(("", &key));
+            return self
+                .seen
+                .remove(&key)
+                .map(|_| Change::Removed { namespace: namespace.into(), name: name.into() });
+        };
+        let known = self.seen.insert(key, Arc::downgrade(&object));
+        known.is_none_or(|known| known.as_ptr() != Arc::as_ptr(&object)).then_some(Change::Put(object))
     }
 }
 
@@ -90,6 +81,7 @@ pub(crate) mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::cache::object::object_key;
 
     /// Services with one node port each, by `namespace/name`.
     #[derive(Default)]

@@ -10,6 +10,7 @@ use balsa_schema::protobuf::{Form, ProtobufError};
 use bytes::{BufMut, Bytes, BytesMut};
 
 use super::object::CachedObject;
+use super::topics::{Topic, Topics};
 use crate::limits;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -111,6 +112,9 @@ pub struct Window {
     weight_bytes: usize,
     /// History after this revision is complete.
     complete_after: u64,
+    /// The number and the bytes of the resource's objects.
+    pub(super) resource_size: (usize, usize),
+    pub(super) topics: Topics,
 }
 
 /// The position is no longer in the window.
@@ -119,29 +123,41 @@ pub struct Lost;
 
 impl Window {
     pub fn new(complete_after: u64) -> Window {
-        Window { events: VecDeque::new(), first: 0, weight_bytes: 0, complete_after }
+        Window {
+            events: VecDeque::new(),
+            first: 0,
+            weight_bytes: 0,
+            complete_after,
+            resource_size: (0, 0),
+            topics: Topics::default(),
+        }
     }
 
     pub fn push(&mut self, event: Arc<Event>) {
         self.weight_bytes += event.weight();
+        self.topics.add(&event, self.end().0);
         self.events.push_back(event);
         while self.is_over_limit() {
             let Some(oldest) = self.events.pop_front() else { return };
             self.weight_bytes -= oldest.weight();
             self.complete_after = oldest.revision();
+            self.topics.evict(&oldest, self.first);
             self.first += 1;
         }
     }
 
     fn is_over_limit(&self) -> bool {
-        self.events.len() > limits::WINDOW_EVENTS
-            || (self.weight_bytes > limits::WINDOW_BYTES && self.events.len() > limits::WINDOW_MIN_EVENTS)
+        let (objects, bytes) = self.resource_size;
+        self.events.len() > limits::WINDOW_EVENTS.max(objects / limits::WINDOW_SHARE)
+            || (self.weight_bytes > limits::WINDOW_BYTES.max(bytes / limits::WINDOW_SHARE)
+                && self.events.len() > limits::WINDOW_MIN_EVENTS)
     }
 
     /// Forgets everything, and makes every position lost.
     pub fn reset(&mut self, complete_after: u64) {
         self.first += self.events.len() as u64 + 1;
         self.events.clear();
+        self.topics.reset(self.first);
         self.weight_bytes = 0;
         self.complete_after = complete_after;
     }
@@ -153,6 +169,35 @@ impl Window {
         }
         let seen = self.events.partition_point(|event| event.revision() <= revision);
         Ok(Position(self.first + seen as u64))
+    }
+
+    pub(super) fn end(&self) -> Position {
+        Position(self.first + self.events.len() as u64)
+    }
+
+    pub(super) fn follow(&mut self, topic: Topic) -> tokio::sync::watch::Receiver<u64> {
+        self.topics.follow(topic, self.end().0)
+    }
+
+    /// Like [`Self::read`], but may leave out the events of other topics.
+    pub(super) fn read_about(
+        &self,
+        topic: Option<&Topic>,
+        position: &mut Position,
+        out: &mut Vec<Arc<Event>>,
+    ) -> Result<(), Lost> {
+        let Some(mut own) = topic.and_then(|topic| self.topics.positions(topic, position.0)) else {
+            return self.read(position, out);
+        };
+        out.extend(
+            own.by_ref().take(limits::WINDOW_BATCH).map(|at| self.events[(at - self.first) as usize].clone()),
+        );
+        *position = own.next().map_or(self.end(), Position);
+        Ok(())
+    }
+
+    pub(super) fn all_from(&self, position: Position) -> Option<Vec<Arc<Event>>> {
+        Some(self.events.iter().skip(position.0.checked_sub(self.first)? as usize).cloned().collect())
     }
 
     /// Appends up to a batch of events from `position` on to `out`, and moves it.

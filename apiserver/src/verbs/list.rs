@@ -100,7 +100,7 @@ async fn stored(
     if token.revision > 0 {
         return at_revision(api, target, &resource, selection, options, token).await;
     }
-    let (snapshot, revision) = newest(api, target, &resource).await?;
+    let (snapshot, revision) = newest(api, target, &resource, selection).await?;
     page(&snapshot, revision, selection, options.limit, Some(&token.start))
 }
 
@@ -112,10 +112,10 @@ async fn first_page(
     options: &ListOptions,
 ) -> Result<Listed, ApiError> {
     let (snapshot, revision) = match options.version {
-        VersionMatch::MostRecent => newest(api, target, resource).await?,
+        VersionMatch::MostRecent => newest(api, target, resource, selection).await?,
         VersionMatch::NotOlderThan(revision) => {
             api.cache.wait_for(revision.max(1)).await?;
-            present(&api.cache, resource)
+            present_for(&api.cache, resource, selection)
         }
         VersionMatch::Exact(revision) => {
             let token = Token { version: String::new(), revision: revision as i64, start: String::new() };
@@ -134,9 +134,10 @@ async fn newest(
     api: &Api,
     target: &Target,
     resource: &ResourceCache,
+    selection: &Selection,
 ) -> Result<(Arc<Snapshot>, u64), ApiError> {
     caught_up(api, target).await?;
-    Ok(present(&api.cache, resource))
+    Ok(present_for(&api.cache, resource, selection))
 }
 
 /// The store's newest revision, once the cache holds all up to it.
@@ -147,8 +148,17 @@ pub async fn caught_up(api: &Api, target: &Target) -> Result<u64, ApiError> {
 /// A snapshot and the revision at which it is exact. The cache's revision is read first: every event up to it is
 /// in the snapshot, and none after the snapshot's own last change.
 pub fn present(cache: &Cache, resource: &ResourceCache) -> (Arc<Snapshot>, u64) {
+    present_for(cache, resource, &Selection::everything(""))
+}
+
+/// Like [`present`], but the snapshot may lack objects that are not selected.
+pub(super) fn present_for(
+    cache: &Cache,
+    resource: &ResourceCache,
+    selection: &Selection,
+) -> (Arc<Snapshot>, u64) {
     let revision = cache.revision();
-    let snapshot = resource.snapshot();
+    let snapshot = resource.snapshot_about(selection.topic(&resource.kind).as_ref());
     let revision = revision.max(snapshot.last_change);
     (snapshot, revision)
 }

@@ -6,6 +6,7 @@ use balsa_machinery::selector::Selector;
 use balsa_schema::error::ApiError;
 
 use crate::cache::CachedObject;
+use crate::cache::topics::{NODE_FIELD, Topic};
 use crate::pipeline::Target;
 
 #[derive(Clone, Debug)]
@@ -19,6 +20,16 @@ pub struct Selection {
 }
 
 impl Selection {
+    /// A topic that covers all that is selected.
+    pub(crate) fn topic(&self, kind: &Kind) -> Option<Topic> {
+        let name = self.name().filter(|_| kind.namespaced != self.namespace.is_empty());
+        let node = || {
+            self.fields.required_value(NODE_FIELD).filter(|node| !node.is_empty() && kind.custom.is_none())
+        };
+        name.map(|name| Topic::Object { namespace: self.namespace.as_str().into(), name: name.into() })
+            .or_else(|| Some(Topic::Node(node()?.into())))
+    }
+
     /// Of the target's namespace, and of its name if it has one: the request was authorized for no more than that.
     pub fn parse(target: &Target, labels: &str, fields: &str) -> Result<Selection, ApiError> {
         let labels = Selector::parse(labels).map_err(|error| ApiError::bad_request(error.to_string()))?;

@@ -17,8 +17,9 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::list::{caught_up, present};
+use super::list::{caught_up, present_for};
 use super::select::Selection;
+use crate::cache::topics::Topic;
 use crate::cache::{Cache, CachedObject, Event, EventKind, Position, ResourceCache, Snapshot};
 use crate::client_faults::WatchFaults;
 use crate::flowcontrol::{Place, Watched};
@@ -79,6 +80,8 @@ pub struct Gone;
 pub struct Watcher {
     resource: Arc<ResourceCache>,
     selection: Selection,
+    /// With one, other changes neither wake the watcher nor are read.
+    topic: Option<Topic>,
     position: Position,
     /// The revision of the last event that was taken, or else of the start.
     reached: u64,
@@ -112,8 +115,9 @@ pub async fn watch(
     place: Arc<Place>,
 ) -> Result<Watcher, ApiError> {
     let counted = counted(api, target, &selection);
-    let watcher = open(api, target, selection, start, place).await?;
-    Ok(Watcher { _counted: counted, faults: WatchFaults::of_request(), ..watcher })
+    let mut watcher = open(api, target, selection, start, place).await?;
+    (watcher._counted, watcher.faults) = (counted, WatchFaults::of_request());
+    Ok(watcher)
 }
 
 /// A node's watch of its own pods hardly ever has anything to do.
@@ -166,7 +170,7 @@ pub(crate) fn from_state(
     marks_end: bool,
     place: Arc<Place>,
 ) -> Result<Watcher, ApiError> {
-    let (snapshot, revision) = present(cache, &resource);
+    let (snapshot, revision) = present_for(cache, &resource, &selection);
     let mut watcher = after(resource, selection, revision)?;
     let end = marks_end.then_some(revision);
     watcher.initial = Some(Initial { snapshot, after: None, end, _place: until_sent(place) });
@@ -196,7 +200,8 @@ fn until_sent(place: Arc<Place>) -> DropGuard {
 
 impl Watcher {
     fn new(resource: Arc<ResourceCache>, selection: Selection, position: Position, reached: u64) -> Watcher {
-        let mut news = resource.subscribe();
+        let topic = selection.topic(&resource.kind);
+        let mut news = topic.clone().map_or_else(|| resource.subscribe(), |topic| resource.follow(topic));
         // Events between `position` and now are in the window but may not be news any more.
         news.mark_changed();
         Watcher {
@@ -205,6 +210,7 @@ impl Watcher {
             position,
             reached,
             news,
+            topic,
             initial: None,
             batch: Vec::new(),
             paused_until: None,
@@ -257,7 +263,7 @@ impl Watcher {
         if let Some(faults) = &mut self.faults {
             let mut ahead = self.position;
             let has_events = || {
-                self.resource.read(&mut ahead, &mut self.batch).is_err()
+                self.resource.read_about(self.topic.as_ref(), &mut ahead, &mut self.batch).is_err()
                     || self.batch.iter().any(|event| seen_as(&self.selection, event).is_some())
             };
             if faults.is_gone() {
@@ -266,7 +272,9 @@ impl Watcher {
                 return Ok(false);
             }
         }
-        self.resource.read(&mut self.position, &mut self.batch).map_err(|_| Gone)?;
+        self.resource
+            .read_about(self.topic.as_ref(), &mut self.position, &mut self.batch)
+            .map_err(|_| Gone)?;
         self.reached = self.batch.last().map_or(self.reached, |event| event.revision());
         let pause = limits::WATCH_PAUSE_EACH * self.resource.subscribers() as u32;
         if !self.batch.is_empty() && pause >= limits::WATCH_PAUSE_MIN {
@@ -301,15 +309,18 @@ impl Watcher {
     }
 }
 
+impl Drop for Watcher {
+    fn drop(&mut self) {
+        if let Some(topic) = &self.topic {
+            self.resource.leave(topic);
+        }
+    }
+}
+
 impl Initial {
     /// The next objects; false: there are no more.
     fn take(&mut self, selection: &Selection, out: &mut Vec<Given>) -> bool {
         let matches = |object: &&Arc<CachedObject>| selection.matches(object);
-        if let (Some(name), false) = (selection.name(), selection.namespace.is_empty()) {
-            let found = self.snapshot.get(&selection.namespace, name);
-            out.extend(found.filter(|object| matches(&object)).map(Given::Initial));
-            return false;
-        }
         let before = out.len();
         let rest = self.snapshot.iter(&selection.namespace, self.after.as_deref()).filter(matches);
         out.extend(rest.take(limits::WINDOW_BATCH).cloned().map(Given::Initial));
