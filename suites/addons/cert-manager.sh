@@ -35,8 +35,7 @@ is_served() {
 
 # The controller must issue the same certificate after a fault at any of its writes.
 survives_faults() {
-  kubectl label namespace cert-manager chaos.balsa.local/allow=true
-  on m1 "$BALSA" chaos operator --as system:serviceaccount:cert-manager:cert-manager --out "$LOGS" --quiet-for 3s --apply - <<END
+  on m1 "$BALSA" chaos operator --as system:serviceaccount:cert-manager:cert-manager --out "$LOGS" --quiet-for 3s --apply - "$@" <<END
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata: {name: site}
@@ -59,6 +58,9 @@ check() {
   is_served
   kubectl delete ingress site
   says NotFound kubectl get certificate site
-  survives_faults
+  kubectl label namespace cert-manager chaos.balsa.local/allow=true
+  survives_faults --faults lost-answer,kill
+  # While its cache lacks the new Secret, it issues the certificate again and again.
+  survives_faults --faults stale-cache --ignore certificaterequests,status.revision
   helm uninstall cert-manager -n cert-manager
 }

@@ -16,6 +16,8 @@ const VOLATILE_FIELDS: [&str; 6] = [
     "nodeName",
     "volume.kubernetes.io/selected-node",
 ];
+/// They name the operator's pod and node, where an object records who created it.
+const TOKEN_CLAIMS: &str = "authentication.kubernetes.io/";
 const TOKEN_VOLUME: &str = "kube-api-access-";
 const LINE_CHARS: usize = 300;
 
@@ -70,7 +72,9 @@ impl EndState {
 fn normalize(value: &mut Value, generated: &[(String, String)]) {
     match value {
         Value::Object(fields) => {
-            fields.retain(|name, _| !VOLATILE_FIELDS.contains(&name.as_str()));
+            fields.retain(|name, _| {
+                !VOLATILE_FIELDS.contains(&name.as_str()) && !name.starts_with(TOKEN_CLAIMS)
+            });
             if let Some(Value::Array(conditions)) = fields.get_mut("conditions") {
                 conditions.sort_by_key(|condition| condition["type"].to_string());
             }

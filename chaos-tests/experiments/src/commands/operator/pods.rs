@@ -19,8 +19,8 @@ impl Account {
         Some(Self { namespace: namespace.to_owned(), name: name.to_owned() })
     }
 
-    /// Replaces the pods that have restarted before, since each further restart would wait twice as long. Returns the ready pods.
-    pub async fn fresh_pods(&self, cluster: &Cluster) -> Result<Vec<Value>> {
+    /// Replaces the pods that have restarted at least so often, and returns all when they are ready.
+    pub async fn fresh_pods(&self, cluster: &Cluster, least_restarts: u64) -> Result<Vec<Value>> {
         let mut pods = self.pods(cluster).await?;
         let count = pods.iter().filter(|pod| pod["metadata"]["deletionTimestamp"].is_null()).count();
         ensure!(
@@ -32,7 +32,7 @@ impl Account {
             items(&pod["metadata"]["ownerReferences"])
                 .any(|owner| owner["controller"] == true && owner["apiVersion"] == "apps/v1")
         };
-        for pod in pods.iter().filter(|pod| restarts(pod) > 0 && has_owner(pod)) {
+        for pod in pods.iter().filter(|pod| restarts(pod) >= least_restarts && has_owner(pod)) {
             let options = json!({ "preconditions": { "uid": pod["metadata"]["uid"] } });
             unless(
                 &[404, 409],

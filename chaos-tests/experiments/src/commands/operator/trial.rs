@@ -101,6 +101,11 @@ impl<'a> Trials<'a> {
         }
         if let Some((fault, nth, _)) = fault {
             self.arm(fault, nth).await?;
+        } else if let Some(account) =
+            self.account.as_ref().filter(|_| self.writes > 0 && self.args.faults.contains(&Disturbance::Kill))
+        {
+            // The second undisturbed trial shows which fields depend on the operator's pod.
+            account.fresh_pods(&self.scratch.cluster, 0).await?;
         }
         let (start, mut trial) = (self.scratch.revision().await?, Trial::default());
         for step in 0..self.change.len() {
@@ -166,7 +171,10 @@ impl<'a> Trials<'a> {
 
     async fn arm(&mut self, fault: Disturbance, nth: u32) -> Result<()> {
         let pods = match &self.account {
-            Some(account) if fault == Disturbance::Kill => account.fresh_pods(&self.scratch.cluster).await?,
+            // Each further restart of a pod would wait twice as long.
+            Some(account) if fault == Disturbance::Kill => {
+                account.fresh_pods(&self.scratch.cluster, 1).await?
+            }
             _ => Vec::new(),
         };
         self.armed = Some((self.order(fault, nth, &pods, "").await?, pods));
