@@ -9,9 +9,12 @@ pub mod proxy;
 pub mod report;
 pub mod sample;
 pub mod sandbox;
+pub mod scale;
 pub mod scheduler;
 pub mod spread;
 pub mod store;
 
 mod connection;
+mod objects;
+mod requests;
 mod servers;

@@ -27,10 +27,19 @@ pub async fn send_all(access: &Access, writes: impl IntoIterator<Item = Write>) 
 
 /// Reads `path` until its answer is as wanted.
 pub async fn await_answer(access: &Access, path: &str, is_wanted: impl Fn(&Value) -> bool) -> Result<()> {
+    await_answer_every(POLL_PAUSE, access, path, is_wanted).await
+}
+
+pub async fn await_answer_every(
+    pause: Duration,
+    access: &Access,
+    path: &str,
+    is_wanted: impl Fn(&Value) -> bool,
+) -> Result<()> {
     let (mut connection, started) = (Connection::open(access).await?, Instant::now());
     while !is_wanted(&connection.get(path).await?) {
         ensure!(started.elapsed() < PATIENCE, "{path} is not as wanted after {PATIENCE:?}");
-        tokio::time::sleep(POLL_PAUSE).await;
+        tokio::time::sleep(pause).await;
     }
     Ok(())
 }

@@ -4,7 +4,7 @@
 //! favour one. The cluster is measured as a user meets it: by kubectl and the clock.
 
 use anyhow::Result;
-use balsa_benchmarks::{api, cluster, controllers, history, node, proxy, sandbox, scheduler, store};
+use balsa_benchmarks::{api, cluster, controllers, history, node, proxy, sandbox, scale, scheduler, store};
 use balsa_lab::usage;
 use clap::Parser;
 
@@ -44,6 +44,8 @@ enum Benchmark {
     Sandbox,
     /// Measure what the archive of changes costs, and how fast it answers
     History(history::Options),
+    /// Measure a whole control plane with up to 5,000 simulated nodes and 150,000 pods (needs Go and 16 GiB)
+    Scale(scale::Options),
     /// Measure scheduling decisions per second at 5,000 nodes, without a server
     Scheduler,
     /// Measure a one-node cluster: time to Ready, memory, and time from `kubectl apply` to Running
@@ -69,6 +71,7 @@ fn main() -> Result<()> {
             api::run(&options)
         }
         Benchmark::History(options) => history::run(&options),
+        Benchmark::Scale(options) => scale::run(&options),
         Benchmark::Layouts => store::layouts::run(),
         Benchmark::Node(options) => node::run(&options),
         Benchmark::Controllers(options) => controllers::run(&options),

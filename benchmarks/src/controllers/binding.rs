@@ -8,9 +8,10 @@ use balsa_lab::usage::{cpu_seconds, resident_mib};
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
-use super::requests::{CLIENTS, await_answer, send_all};
-use super::{hollow, objects};
+use super::hollow;
 use crate::connection::{Access, Connection, Write};
+use crate::objects;
+use crate::requests::{CLIENTS, await_answer, send_all};
 use crate::servers::{Program, Side, balsa, data_dir, given_or_built};
 use crate::spread::Spread;
 

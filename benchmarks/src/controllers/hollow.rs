@@ -6,9 +6,9 @@ use std::time::Duration;
 use anyhow::Result;
 use serde_json::json;
 
-use super::objects;
-use super::requests::send_all;
 use crate::connection::{Access, Connection, Write};
+use crate::objects;
+use crate::requests::send_all;
 
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 /// A kubelet's default.

@@ -2,8 +2,6 @@
 
 mod binding;
 mod hollow;
-mod objects;
-mod requests;
 mod rest;
 
 use anyhow::{Context, Result};

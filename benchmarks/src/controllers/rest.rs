@@ -10,9 +10,9 @@ use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
 use super::hollow;
-use super::objects::{self, REPLICAS};
-use super::requests::{PATIENCE, await_answer, send_all};
 use crate::connection::{Access, Connection, Write};
+use crate::objects::{self, REPLICAS};
+use crate::requests::{PATIENCE, await_answer, send_all};
 use crate::servers::{Program, Side, balsa, data_dir};
 
 const NODES: usize = 1_000;

@@ -1,0 +1,102 @@
+//! `bench scale`: a whole control plane with simulated nodes, each of which has 30 pods.
+
+mod cluster;
+mod disruptions;
+mod latency;
+mod load;
+
+use std::time::Instant;
+
+use anyhow::Result;
+use balsa_lab::usage;
+use tokio::runtime::Runtime;
+
+use crate::servers::{Program, given_or_built};
+use cluster::Cluster;
+
+#[derive(Debug, clap::Args)]
+pub struct Options {
+    /// Number of nodes, rounded down to hundreds [default: 1000 for cost, 5000 for envelope]
+    #[arg(long, value_parser = clap::value_parser!(u16).range(100..=32_000))]
+    nodes: Option<u16>,
+    /// Measure only this table
+    #[arg(long)]
+    only: Option<Table>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, clap::ValueEnum)]
+enum Table {
+    /// Processor time and memory beside upstream
+    Cost,
+    /// Balsa's growth, latency and recovery
+    Envelope,
+}
+
+pub fn run(options: &Options) -> Result<()> {
+    let (runtime, nodes) = (Runtime::new()?, |usual| usize::from(options.nodes.unwrap_or(usual) / 100 * 100));
+    println!("machine: {}", usage::describe());
+    if options.only != Some(Table::Envelope) {
+        cost(nodes(1000), &runtime)?;
+    }
+    if options.only != Some(Table::Cost) {
+        envelope(nodes(5000), &runtime)?;
+    }
+    Ok(())
+}
+
+fn cost(nodes: usize, runtime: &Runtime) -> Result<()> {
+    let upstream = Program::Stock {
+        server: given_or_built(&None, "kube-apiserver")?,
+        etcd: given_or_built(&None, "etcd")?,
+    };
+    let pods = nodes * load::PODS_PER_NODE;
+    println!(
+        "\n| {nodes} nodes, {pods} pods | Balsa | {} | ratio | aim |\n|---|---|---|---|---|",
+        upstream.version()?
+    );
+    let measure = |program| -> Result<_> {
+        let cluster = Cluster::start(program, nodes, runtime)?;
+        let (began, before) = (Instant::now(), cluster.sum(usage::cpu_seconds));
+        runtime.block_on(load::create(&cluster.side.access, nodes, 0..10))?;
+        cluster.print_shares();
+        Ok([
+            began.elapsed().as_secs_f64(),
+            pods as f64 / (cluster.sum(usage::cpu_seconds) - before),
+            cluster.sum(usage::resident_mib),
+        ])
+    };
+    let rows = [
+        ("until all are available, s", ""),
+        ("pods per CPU second of the control plane", "≥ 6"),
+        ("its memory then, MiB", "≤ 0.25"),
+    ];
+    for ((name, aim), (ours, theirs)) in
+        rows.into_iter().zip(measure(Program::Balsa)?.into_iter().zip(measure(upstream)?))
+    {
+        println!("| {name} | {ours:.0} | {theirs:.0} | {:.2} | {aim} |", ours / theirs);
+    }
+    Ok(())
+}
+
+fn envelope(nodes: usize, runtime: &Runtime) -> Result<()> {
+    let began = Instant::now();
+    let mut cluster = Cluster::start(Program::Balsa, nodes, runtime)?;
+    println!(
+        "\n| pods on {nodes} nodes | time, s | CPU for each added pod, ms | memory, MiB |\n|---|---|---|---|"
+    );
+    println!("| 0 | {} | | {:.0} |", began.elapsed().as_secs(), cluster.sum(usage::resident_mib));
+    for tenth in 0..10 {
+        let (before, pods) = (cluster.sum(usage::cpu_seconds), nodes * load::PODS_PER_NODE / 10);
+        runtime.block_on(load::create(&cluster.side.access, nodes, tenth..tenth + 1))?;
+        let each_ms = (cluster.sum(usage::cpu_seconds) - before) * 1e3 / pods as f64;
+        println!(
+            "| {} | {} | {each_ms:.1} | {:.0} |",
+            pods * (tenth + 1),
+            began.elapsed().as_secs(),
+            cluster.sum(usage::resident_mib)
+        );
+    }
+    cluster.print_shares();
+    runtime.block_on(latency::under_rollout(&cluster.side.access, nodes))?;
+    disruptions::run(&mut cluster, nodes, runtime)
+}
