@@ -33,6 +33,7 @@ mod sandbox;
 mod service;
 mod settings;
 mod shutdown;
+mod simulate_nodes;
 mod standalone_store;
 mod status;
 mod step;
@@ -113,8 +114,10 @@ enum Verb {
     /// Inject faults into the pods, machines or operators of a cluster, and judge what happens.
     #[command(subcommand)]
     Chaos(balsa_experiments::commands::Command),
-    /// Run a private control plane for tests, without root and without a node.
+    /// Run a private control plane for tests, without root and without a real node.
     Sandbox(sandbox::Args),
+    /// Add nodes to any cluster whose pods start, complete and fail without running anything.
+    SimulateNodes(simulate_nodes::Args),
     /// Run a member of the etcd-compatible store, with etcd's flags.
     Store(Box<standalone_store::Args>),
     /// Run the API server on a Balsa store or etcd, with kube-apiserver's flags.
@@ -255,6 +258,7 @@ async fn run(verb: Verb) -> Result<ExitCode> {
         Verb::Sandbox(args) => return sandbox::run(args).await,
         Verb::At(args) => return sandbox::at::run(args).await,
         Verb::Chaos(command) => return Ok(balsa_experiments::commands::run(command).await),
+        Verb::SimulateNodes(args) => simulate_nodes::run(args).await,
         Verb::Console(args) => balsa_console::run(args).await,
         Verb::History(command) => balsa_history::run(command).await,
         Verb::Status(args) => status::run(&args).await,

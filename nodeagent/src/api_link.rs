@@ -269,6 +269,11 @@ pub fn connect(client: Client, node_name: &str) -> (Link, LinkTasks, mpsc::Recei
 }
 
 impl LinkTasks {
+    /// For a node that does not watch Services.
+    pub(crate) fn into_pods(self) -> Reflector<Pod> {
+        self.pods
+    }
+
     pub async fn run(mut self, shutdown: CancellationToken) {
         let mut events = self.pods.subscribe();
         let forward = async {

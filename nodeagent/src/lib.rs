@@ -43,6 +43,7 @@ pub mod rotation;
 pub mod runtime;
 pub mod serve;
 mod shutdown;
+pub mod simulation;
 mod state_file;
 mod usage;
 pub mod volume;

@@ -44,6 +44,8 @@ pub async fn run(args: Args) -> Result<ExitCode> {
             apiserver_arg: Vec::new(),
             temp_dir: std::env::temp_dir(),
             log_level: "error".to_owned(),
+            nodes: None,
+            node_profile: None,
             is_read_only: true,
             command: args.command,
         };

@@ -31,20 +31,14 @@ pub fn config(
     if lists.iter().all(String::is_empty) {
         return Ok(None);
     }
-    let mut words = vec![
-        format!("--controllers={}", lists.join(",")),
-        format!("--kubeconfig={}", layout.kubeconfig().display()),
-        "--leader-elect=false".to_owned(),
-        "--secure-port=0".to_owned(),
-    ];
+    let mut words = client_flags(layout, apiserver_flags);
+    words.push(format!("--controllers={}", lists.join(",")));
     // envtest keeps its CA's key to itself.
     if crate::presence::exists(&layout.pki_dir())? {
         words.extend(
             pki::Part::Controllers.flags(&layout.pki_dir()).map(|(name, file)| format!("--{name}={file}")),
         );
     }
-    let gates = apiserver_flags.iter().filter(|flag| flag_name(flag) == "feature-gates");
-    words.extend(gates.map(|flag| format!("--{flag}")));
     let args = flags::parse::<ControllersArgs>(Part::Controllers, words)?;
     let mut config = args.into_config().context("settings of the controllers")?;
     config.client = config.client.pinned_to(&config.client.server);
@@ -54,4 +48,17 @@ pub fn config(
 pub async fn start(config: ControllersConfig, parts: &mut Parts) -> Result<()> {
     parts.start(Part::Controllers, |ready, stop| run_controllers(config, ready, stop));
     parts.until_ready(Part::Controllers).await
+}
+
+/// The flags that the controllers and the scheduler share.
+pub fn client_flags(layout: &Layout, apiserver_flags: &[String]) -> Vec<String> {
+    let own = [
+        format!("kubeconfig={}", layout.kubeconfig().display()),
+        "leader-elect=false".to_owned(),
+        "secure-port=0".to_owned(),
+    ];
+    own.iter()
+        .chain(apiserver_flags.iter().filter(|flag| flag_name(flag) == "feature-gates"))
+        .map(|flag| format!("--{flag}"))
+        .collect()
 }

@@ -1,4 +1,4 @@
-//! `balsa sandbox` runs a private control plane for tests, without root and without a node.
+//! `balsa sandbox` runs a private control plane for tests, without root and without a real node.
 //!
 //! The store listens only on sockets in a private [`directory`], and the API server on a free loopback port.
 //! [`assets`] and [`envtest`] serve test frameworks that start `etcd` and `kube-apiserver` themselves.
@@ -13,6 +13,7 @@ mod command;
 mod controllers;
 mod directory;
 pub mod envtest;
+mod nodes;
 mod servers;
 
 use std::ffi::OsString;
@@ -22,6 +23,7 @@ use std::process::ExitCode;
 use std::time::Instant;
 
 use anyhow::{Context, Result};
+use balsa_nodeagent::simulation::Profile;
 
 use crate::backup::IdentityFile;
 use crate::layout::Layout;
@@ -40,6 +42,14 @@ pub struct Args {
     /// Comma-separated controllers to run, such as garbage-collector,namespace. `*` is kube-controller-manager's default set. Default: none
     #[arg(long, env = controllers::VARIABLE, value_name = "NAMES", value_parser = controllers::parse, allow_hyphen_values = true)]
     controllers: Vec<String>,
+
+    /// Number of simulated nodes. It turns on the scheduler, the Metrics API, and all controllers that --controllers does not exclude
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    nodes: Option<u32>,
+
+    /// YAML file with the nodes' sizes and zones, and with delays and failure rates
+    #[arg(long, value_name = "FILE", requires = "nodes", alias = "profile")]
+    node_profile: Option<PathBuf>,
 
     /// Apply a manifest file, or those in a directory and below it. Can be repeated
     #[arg(long, value_name = "PATH")]
@@ -124,15 +134,24 @@ async fn serve(args: &Args, layout: &Layout, parts: &mut Parts, signals: &mut Si
 }
 
 async fn start(args: &Args, layout: &Layout, parts: &mut Parts) -> Result<()> {
+    let profile = Profile::read(args.node_profile.as_deref()).await?;
     let manifests = apply::read(&args.apply)?;
     let mut flags = match &args.from {
         Some(file) => backup::restore(file, &args.identity, layout).await?,
         None => Vec::new(),
     };
     flags.extend(args.apiserver_arg.iter().map(|flag| flag.trim_start_matches('-').to_owned()));
-    servers::start(layout, &flags, parts).await?;
-    if let Some(config) = controllers::config(&args.controllers, layout, &flags)? {
+    let mut lists = args.controllers.clone();
+    if args.nodes.is_some() {
+        lists.retain(|list| !list.is_empty());
+        lists.push("*".to_owned());
+    }
+    servers::start(layout, &flags, args.nodes.is_some(), parts).await?;
+    if let Some(config) = controllers::config(&lists, layout, &flags)? {
         controllers::start(config, parts).await?;
+    }
+    if let Some(count) = args.nodes {
+        nodes::start(count, profile, layout, &flags, parts).await?;
     }
     apply::all(manifests, &layout.kubeconfig()).await
 }

@@ -1,6 +1,7 @@
 //! Starts the store and the API server of a sandbox, and writes the administrator's kubeconfig.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
 use balsa_apiserver::pki::{Authority, Kubeconfig, Usage};
@@ -18,11 +19,12 @@ pub const PEER_URL: &str = "unix://sandbox:0";
 const FIXED: [&str; 3] = ["etcd-servers", "cert-dir", "client-ca-file"];
 
 /// `extra` has flags for the API server, without dashes.
-pub async fn start(layout: &Layout, extra: &[String], parts: &mut Parts) -> Result<()> {
+pub async fn start(layout: &Layout, extra: &[String], has_nodes: bool, parts: &mut Parts) -> Result<()> {
     let store = store(layout)?;
     parts.start(Part::Store, |ready, stop| balsa_store::run(store, ready, stop));
     let reserved = reserve_port().context("find a free port on loopback")?;
-    let apiserver = apiserver(layout, reserved.local_addr()?.port(), extra)?;
+    let mut apiserver = apiserver(layout, reserved.local_addr()?.port(), extra, has_nodes)?;
+    apiserver.extension = has_nodes.then(|| Arc::new(super::nodes::MetricsApi) as _);
     let authority = Authority::open(&layout.certificate("ca"), &layout.key("ca"))?;
     write_kubeconfig(layout, &apiserver, &authority, authority.certificate_pem())?;
     parts.until_ready(Part::Store).await?;
@@ -67,7 +69,12 @@ fn store(layout: &Layout) -> Result<balsa_store::Config> {
 }
 
 /// Also creates the CA.
-fn apiserver(layout: &Layout, port: u16, extra: &[String]) -> Result<balsa_apiserver::Config> {
+fn apiserver(
+    layout: &Layout,
+    port: u16,
+    extra: &[String],
+    has_nodes: bool,
+) -> Result<balsa_apiserver::Config> {
     let given = Vec::from_iter(extra.iter().map(|flag| flag_name(flag)));
     for name in &given {
         ensure!(
@@ -82,9 +89,16 @@ fn apiserver(layout: &Layout, port: u16, extra: &[String]) -> Result<balsa_apise
         "bind-address=127.0.0.1".to_owned(),
         "authorization-mode=Node,RBAC".to_owned(),
         "endpoint-reconciler-type=none".to_owned(),
-        // As in envtest. Without controllers, the account that the plugin requires for each pod is never created.
-        "disable-admission-plugins=ServiceAccount".to_owned(),
     ];
+    if has_nodes {
+        words.extend(
+            ["enable-admission-plugins=NodeRestriction", "service-cluster-ip-range=10.0.0.0/16"]
+                .map(str::to_owned),
+        );
+    } else {
+        // As in envtest. Without controllers, the account that the plugin requires for each pod is never created.
+        words.push("disable-admission-plugins=ServiceAccount".to_owned());
+    }
     words.retain(|flag| !given.contains(&flag_name(flag)));
     let words = words.iter().chain(extra).map(|flag| format!("--{flag}")).collect();
     flags::parse::<balsa_apiserver::Args>(Part::Apiserver, words)?

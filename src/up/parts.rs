@@ -110,9 +110,6 @@ impl Parts {
 
     /// Stops what runs, clients first.
     pub async fn stop(&mut self) {
-        if self.running.contains_key(&Part::NodeAgent) {
-            println!("stopping; containers go on running (balsa down ends them)");
-        }
         while let Some((part, (token, task))) = self.running.pop_first() {
             token.cancel();
             let abort = task.abort_handle();

@@ -42,6 +42,9 @@ pub async fn run(settings: Arc<Settings>, started: Instant, shutdown: Cancellati
         failure = serve => failure,
         removed = removal, if !settings.runs(Part::Keeper) => removed.and_then(|state| Err(state.removal())),
     };
+    if settings.runs(Part::NodeAgent) {
+        println!("stopping; containers go on running (balsa down ends them)");
+    }
     parts.stop().await;
     Ok(outcome? && !shutdown.is_cancelled())
 }

@@ -2,5 +2,6 @@
 
 mod envtest;
 mod history;
+mod nodes;
 mod private;
 mod user;

@@ -23,7 +23,7 @@ pub fn compute(
     under(Pressure::of(short), readiness, previous, now)
 }
 
-pub(super) fn under(
+pub(crate) fn under(
     low: Pressure,
     readiness: &Readiness,
     previous: &[NodeCondition],

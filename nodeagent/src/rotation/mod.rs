@@ -3,7 +3,7 @@
 //!
 //! The new key is made here and is saved only together with its certificate. The client re-reads the files by itself.
 
-mod request;
+pub(crate) mod request;
 mod save;
 pub(crate) mod serving;
 

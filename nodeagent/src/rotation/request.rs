@@ -32,7 +32,7 @@ pub async fn signed(client: Client, node_name: &str, hosts: &[String]) -> Result
     }
 }
 
-fn request(key: &KeyPair, node_name: &str, hosts: &[String]) -> Result<Csr, rcgen::Error> {
+pub fn request(key: &KeyPair, node_name: &str, hosts: &[String]) -> Result<Csr, rcgen::Error> {
     let mut params = CertificateParams::new(hosts.to_vec())?;
     let (signer, usage) = if hosts.is_empty() {
         ("kubernetes.io/kube-apiserver-client-kubelet", "client auth")
@@ -53,7 +53,7 @@ fn request(key: &KeyPair, node_name: &str, hosts: &[String]) -> Result<Csr, rcge
     Ok(csr)
 }
 
-async fn answer(client: Client, name: &str) -> Result<Vec<u8>, &'static str> {
+pub async fn answer(client: Client, name: &str) -> Result<Vec<u8>, &'static str> {
     let scope = Scope { field_selector: format!("metadata.name={name}"), ..Scope::default() };
     let mut reflector = Reflector::<Csr>::new(client, scope);
     let (store, mut events, stop) = (reflector.store(), reflector.subscribe(), CancellationToken::new());

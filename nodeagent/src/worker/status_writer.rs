@@ -25,8 +25,11 @@ pub struct StatusWriter {
     cause: Cause,
 }
 
+/// A status stays here as long as its pod, and is far smaller as text than parsed.
+type Json = Arc<str>;
+
 enum Message {
-    Set { target: Target, status: Value, is_last: bool, cause: Cause },
+    Set { target: Target, status: Json, is_last: bool, cause: Cause },
     Repeat { uid: String },
     Forget { uid: String },
 }
@@ -53,15 +56,15 @@ pub struct WriterTask {
 struct Entry {
     target: Target,
     cause: Cause,
-    wanted: Value,
-    written: Option<Value>,
+    wanted: Json,
+    written: Option<Json>,
     is_last: bool,
     pause: Duration,
 }
 
 struct Outcome {
     uid: String,
-    attempted: Value,
+    attempted: Json,
     result: Written,
 }
 
@@ -131,14 +134,14 @@ const OWNED: [&str; 9] = [
     "ephemeralContainerStatuses",
 ];
 
-fn to_patch(status: &PodStatus) -> Value {
+fn to_patch(status: &PodStatus) -> Json {
     let mut patch = serde_json::to_value(status).unwrap_or_default();
     if let Some(fields) = patch.as_object_mut() {
         for owned in OWNED {
             fields.entry(owned).or_insert(Value::Null);
         }
     }
-    patch
+    patch.to_string().into()
 }
 
 impl WriterTask {
@@ -167,7 +170,7 @@ impl WriterTask {
                 let entry = self.pods.entry(uid.clone()).or_insert_with(|| Entry {
                     target: target.clone(),
                     cause,
-                    wanted: Value::Null,
+                    wanted: Json::default(),
                     written: None,
                     is_last: false,
                     pause: limits::STATUS_BACKOFF.first,
@@ -237,15 +240,22 @@ impl WriterTask {
                 self.in_flight.insert(uid.clone());
                 self.pauses.spawn(async move {
                     tokio::time::sleep(pause).await;
-                    Outcome { uid, attempted: Value::Null, result: Written::Retry }
+                    Outcome { uid, attempted: Json::default(), result: Written::Retry }
                 });
             }
         }
     }
 }
 
-async fn write(link: &dyn ApiLink, target: &Target, status: &Value, is_last: bool) -> Written {
-    match link.write_pod_status(&target.key, &target.uid, status.clone()).await {
+async fn write(link: &dyn ApiLink, target: &Target, status: &str, is_last: bool) -> Written {
+    match link
+        .write_pod_status(
+            &target.key,
+            &target.uid,
+            serde_json::from_str(status).expect("`to_patch` wrote it"),
+        )
+        .await
+    {
         Ok(pod) if pod.metadata.uid.as_deref() == Some(&target.uid) => Written::Done,
         Ok(_) => Written::Gone,
         Err(error) if error.is_not_found() || error.is_conflict() => {
