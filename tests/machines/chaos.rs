@@ -147,6 +147,23 @@ fn the_live_store_is_judged_under_faults() -> Result<()> {
     })
 }
 
+#[test]
+fn a_component_with_its_own_process_is_struck_alone() -> Result<()> {
+    harness::run(|site| {
+        let m1 = site.up("m1", "--enable-chaos --only store,apiserver,keeper")?;
+        let scheduler = m1.start_beside(harness::program()?, "up --only scheduler")?;
+        let fault = "{kill: {target: m1/scheduler, allowQuorumLoss: true, allowNoRestart: true}}";
+        of_cluster(
+            &m1,
+            &format!(
+                "eventually 0 '1 processes killed.*ran scheduler[^,]' run '{fault}'; exits 2 'runs no scheduler' run '{fault}'"
+            ),
+        )?;
+        ensure!(m1.is_running() && !scheduler.is_alive(), "another process was killed");
+        Ok(())
+    })
+}
+
 fn has_no_fault(machine: &Machine) -> Result<()> {
     shell(machine, "eventually 0 '^$' machine_traces")
 }

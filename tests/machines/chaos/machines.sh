@@ -21,6 +21,17 @@ exits 2 'another ClusterExperiment' run '{moveLeader: {}}'
 says 'clusterexperiment/test is stopped' balsa chaos stop --all
 verdict 2 'delay w1 to m1: [0-9]+ packets delayed'
 says 'clusterexperiment/test' balsa why node/w1
+says 'chaos fault' timeline '*'
+
+kubectl create -f - <<END
+apiVersion: chaos.balsa.local/v1
+kind: ClusterSchedule
+metadata: {name: often}
+spec: {schedule: "@every 2s", experiment: {settle: 0s, faults: [{moveLeader: {}}]}}
+END
+eventually 0 'often-[0-9]+ +Finished +OK' kubectl get clusterexperiments
+says 'clusterschedule/often is suspended' balsa chaos stop --all
+eventually 0 '^(Finished ?)+$' kubectl get clusterexperiments -o 'jsonpath={.items[*].status.phase}'
 
 begin '{for: 1h, loss: {target: m1, peers: w1, packets: 20%, shape: deaf}}'
 between 17 22 "$(lost web client)"

@@ -56,3 +56,13 @@ host_program() {
 }
 
 store() { (cd /var/lib/balsa/pki/etcd && balsactl --endpoints https://127.0.0.1:2379 --cacert ca.crt --cert peer.crt --key peer.key "$@"); }
+
+# timeline NAMESPACE: prints the lanes of the console's timeline.
+timeline() {
+  : >console.log
+  balsa console >>console.log 2>&1 &
+  eventually 0 '(http://.*/)login\?[0-9a-f]{32}' cat console.log
+  curl -sf --noproxy '*' -c cookies "${BASH_REMATCH[0]}"
+  curl -s --noproxy '*' -b cookies "${BASH_REMATCH[1]}timeline?ns=$1" | grep -o 'class="lanes.*</table>'
+  kill $!
+}

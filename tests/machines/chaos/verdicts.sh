@@ -35,4 +35,5 @@ says 'delete (hello-[a-z0-9-]+)' balsa chaos run mesh.yaml --seed 7 --dry-run
 victim=${BASH_REMATCH[1]}
 says "delete $victim: 1 pods deleted" balsa chaos run mesh.yaml --seed 7
 says 'balsa:chaos.*experiment/mesh-' balsa why "pod/$victim"
+says 'hello.*chaos fault' timeline default
 kubectl delete deployment hello

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use balsa_chaos_engine::properties::Property;
+use balsa_workloads::duration;
 use serde::Deserialize;
 
 use super::sabotage::Sabotage;
-use crate::duration;
 use crate::scenario::{Disk, Plan};
 use crate::topology::{Kind, Topology};
 use crate::workloads::kubernetes::Kubernetes;

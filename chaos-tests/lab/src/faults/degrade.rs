@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use balsa_faults::Effect;
+use balsa_workloads::duration;
 use clap::Subcommand;
 use serde::Deserialize;
 
 use super::partition::Shape;
 use super::verb::{TARGET_HELP, target};
 use super::{Target, Verb};
-use crate::duration;
 
 #[derive(Clone, Debug, Deserialize, Subcommand)]
 #[serde(tag = "verb", rename_all = "snake_case")]

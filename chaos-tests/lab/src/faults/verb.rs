@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use balsa_workloads::duration;
 use clap::Subcommand;
 use rand::RngExt;
 use rand::rngs::StdRng;
@@ -21,9 +22,9 @@ use super::power::{Loss, Power};
 use super::target::Chosen;
 use super::upgrade::Upgrade;
 use super::{Arena, Fault, Part, Target};
+use crate::Release;
 use crate::disk::{Survivors, Trouble};
 use crate::topology::Role;
-use crate::{Release, duration};
 
 pub(super) const TARGET_HELP: &str = "Machines such as m1,w1; a component such as m1/store; or leader, follower, one (a random store member), \
     minority, majority, worker, apiserver or all";

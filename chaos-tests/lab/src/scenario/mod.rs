@@ -16,14 +16,15 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use balsa_chaos_engine::properties::Property;
+use balsa_workloads::duration;
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 
+use crate::Release;
 use crate::disk::Metadata;
 use crate::faults::Verb;
 use crate::topology::{Kind, Topology};
 use crate::workloads::Workload;
-use crate::{Release, duration};
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
