@@ -28,10 +28,13 @@ struct Edge {
     name: SmolStr,
 }
 
+/// Namespace and name.
+type PodKey = (SmolStr, SmolStr);
+
 #[derive(Default)]
 pub struct NodeGraph {
     /// With the pod's node.
-    pods: HashMap<(SmolStr, SmolStr), (SmolStr, Box<[Edge]>)>,
+    pods: HashMap<PodKey, (SmolStr, Box<[Edge]>)>,
     /// How many of each node's pods hold each edge.
     edges: HashMap<SmolStr, HashMap<Edge, usize>>,
 }

@@ -130,13 +130,15 @@ impl Peer {
             .await
             .map_err(|reason| (StatusCode::FORBIDDEN, reason))?;
         if path != "/metrics/resource" {
-            return Err((
-                StatusCode::BAD_REQUEST,
-                format!(
-                    "{} is a simulated node: it runs no processes, and serves only /metrics/resource",
-                    self.node_name
-                ),
-            ));
+            // The API server would hide the text of an error from a reader of logs.
+            let text = format!("{} is a simulated node, and runs no processes", self.node_name);
+            // kubectl shows only a Status when an exec is refused.
+            let status = serde_json::json!({ "apiVersion": "v1", "kind": "Status", "status": "Failure", "code": 400, "message": text });
+            return if path.starts_with("/containerLogs/") {
+                Ok(text + "\n")
+            } else {
+                Err((StatusCode::BAD_REQUEST, status.to_string()))
+            };
         }
         let (ask, page) = oneshot::channel();
         self.asks.send(ask).await.ok();

@@ -6,8 +6,7 @@ simulate() {
 }
 stop() { kill $!; wait $!; }
 trap 'kill $! 2>/dev/null || true' EXIT
-with() { echo "$1" >profile.yaml; "${@:2}"; }
-refused() { with "$2" refuses "$1" balsa simulate-nodes --count 3 --profile profile.yaml; }
+refused() { echo "$2" >profile.yaml; refuses "$1" balsa simulate-nodes --count 3 --profile profile.yaml; }
 
 refused 'unknown field.*startDealy' 'startDealy: 1s'
 refused 'not a percentage' 'containerFailures: 5'
@@ -16,7 +15,8 @@ kubectl create -f - <<<'{"apiVersion": "v1", "kind": "Node", "metadata": {"name"
 refused 'not simulated has this name' 'pools: [{name: real}]'
 says '^node/real-1.node/sim-0$' kubectl get nodes -o name
 
-with 'pools: [{name: small, weight: 2, capacity: {cpu: 2}}, {name: gpu, capacity: {example.com/gpu: 1}}]' simulate --keep
+echo 'pools: [{name: small, weight: 2, capacity: {cpu: 2}}, {name: gpu, capacity: {example.com/gpu: 1}}]' >profile.yaml
+simulate --keep
 says 'gpu-2.*small-0.*small-1' kubectl get nodes
 eventually 0 '' kubectl create -f - <<<'{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "train"},
   "spec": {"containers": [{"name": "main", "image": "train", "resources": {"limits": {"example.com/gpu": 1}}}]}}'

@@ -10,8 +10,9 @@ kubectl create job once --image job:1
 kubectl rollout status deployment/web --timeout 2m
 kubectl wait job/once --for condition=Complete --timeout 2m
 eventually 0 '^(100\.64\.[0-9.]+ ?){4}$' kubectl get endpointslices -l kubernetes.io/service-name=web -o 'jsonpath={..addresses[0]}'
-says 'system:node:sim-' balsa history "$(kubectl get pods -l job-name=once -o name)" --status
-refuses 'is a simulated node' kubectl logs deployment/web
+says 'system:node:sim-' balsa history "$(kubectl get pods -l job-name=once -o name)"
+says 'is a simulated node' kubectl logs deployment/web
+refuses 'is a simulated node' kubectl exec deployment/web -- true
 
 metrics() { kubectl get --raw "/apis/metrics.k8s.io/v1beta1/$1"; }
 eventually 0 '"cpu":"(99|100)[0-9]*[num]","memory":"(50Mi|51200Ki)"' metrics namespaces/default/pods
