@@ -24,7 +24,8 @@ use super::{CREDENTIAL_ID, add_authenticated};
 use crate::request::User;
 
 /// Verified certificates kept, so that a request costs one hash and not two signature checks.
-const CACHE_ENTRIES: usize = 1024;
+/// Each connection may have its own, as those of nodes do.
+const CACHE_ENTRIES: usize = balsa_base::listener::Limits::MANY_CLIENTS.identified;
 /// A longer list is left out of the handshake, which means any CA. Java refuses handshake messages above 32 KiB.
 const CA_NAMES_BYTES: usize = 16 << 10;
 /// How long a verified chain is trusted without a second look at its dates.
