@@ -128,8 +128,8 @@ spec:
   containers:
     - {name: custom, image: "balsa.local/busybox:1", command: [sh, -c, "echo in a file > /tmp/why; exit 3"], terminationMessagePath: /tmp/why}
     - {name: last-words, image: "balsa.local/busybox:1", command: [sh, -c, "echo last words; exit 4"], terminationMessagePolicy: FallbackToLogsOnError}
-    # containerd misses an OOM kill on cgroup v1 if the container is gone before it reads the event, so the shell outlives its child.
-    - {name: memory, image: "balsa.local/busybox:1", command: [sh, -c, "tail /dev/zero; code=$?; sleep 2; exit $code"], resources: {limits: {memory: 16Mi}}}
+    # On cgroup v1, containerd misses an OOM kill that comes before it listens, or if the container is gone before it reads the event.
+    - {name: memory, image: "balsa.local/busybox:1", command: [sh, -c, "for try in 1 2 3; do tail /dev/zero; code=$?; sleep 1; done; exit $code"], resources: {limits: {memory: 16Mi}}}
     - {name: well, image: "balsa.local/busybox:1", command: ["true"]}
 ---
 apiVersion: v1
