@@ -16,7 +16,7 @@ const EXTRA: [(&str, &str, &str); 15] = [
     (
         "compaction-sleep-interval",
         "DURATION",
-        "Shortest pause between the steps of a long compaction. Default: 10ms",
+        "Shortest pause between the steps of a long compaction. Default: as long as the step took",
     ),
     (
         "discovery-endpoints",

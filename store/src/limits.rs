@@ -127,6 +127,14 @@ pub const SNAPSHOT_CHUNK_BYTES: usize = 256 * 1024;
 /// Bytes of a snapshot that are synced, or freed, at a time. Every other sync on the disk queues behind them.
 pub const SNAPSHOT_SYNC_BYTES: usize = 4 << 20;
 
+/// A snapshot sorts values of up to this size. A larger one fills most of its block, so looking it up is cheaper than spilling it.
+pub(crate) const SORTED_VALUE_BYTES: usize = 2 << 10;
+/// Values that are sorted in memory at a time, and the buffer through which each such run is read back.
+pub(crate) const SORT_RUN_BYTES: usize = 16 << 20;
+pub(crate) const SORT_BUFFER_BYTES: usize = 128 << 10;
+/// Bounds the sort at 4 GiB of disk and 32 MiB of buffers. Further values are looked up.
+pub(crate) const SORT_RUNS: usize = 256;
+
 /// Chunks read ahead of the network while a snapshot is sent.
 pub const SNAPSHOT_CHUNKS_IN_FLIGHT: usize = 8;
 
@@ -255,17 +263,23 @@ pub const LOAD_BYTES: usize = 128 << 20;
 pub const LOAD_RUN_CHANGES: usize = 1 << 13;
 /// A start reads a history of more revisions than this on two threads.
 pub const LOAD_ALONE_REVISIONS: i64 = 4096;
+/// The index is saved after this many changes, or after twice as many as it has keys if that is more. A start reads them in 20 ms.
+pub(crate) const SAVE_INDEX_CHANGES: u64 = 50_000;
+/// A record of the saved index takes no further key beyond this size.
+pub(crate) const SAVED_INDEX_PART_BYTES: usize = 64 << 10;
 
 /// Log records that one compaction step looks at before its deletes are written and others get a turn. etcd's value.
 pub const COMPACTION_STEP_RECORDS: usize = 1000;
 /// Deletes and remembered keys of one compaction step, bytes. A key may be as long as a request.
 pub const COMPACTION_STEP_BYTES: usize = 1 << 20;
+/// A compaction remembers keys from step to step until they take this much: about 50,000 of Kubernetes' keys.
+pub(crate) const COMPACTION_KNOWN_BYTES: usize = 8 << 20;
 /// Until a compaction that failed is tried again, unless another one comes first: the disk may have recovered, and each attempt
 /// writes a line to the log.
 pub const COMPACTION_RETRY: Duration = Duration::from_secs(30);
 /// Between two looks at whether another one came or the store stops.
 pub const COMPACTION_RETRY_LOOK: Duration = Duration::from_millis(100);
-/// Least pause between two compaction steps, so that a large compaction does not starve others. etcd's value.
+/// A compaction runs for this long before it begins to pause. The sweep of the archive pauses for as long between its steps.
 pub const COMPACTION_PAUSE: Duration = Duration::from_millis(10);
 
 /// The limits of an archive whose policy names none. Apply reads these three, so a change needs a new cluster version.

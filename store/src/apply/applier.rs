@@ -24,6 +24,7 @@ use crate::mvcc::codec::{self, Kind};
 use crate::mvcc::compaction::{Job, Remover};
 use crate::mvcc::load::{self, APPLIED_INDEX, APPLIED_LOG_ID, Loaded, MEMBERSHIP};
 use crate::mvcc::read::ReadError;
+use crate::mvcc::saved_index::IndexSaver;
 use crate::mvcc::write::{Changed, Writer};
 use crate::watch::WatchHub;
 
@@ -87,6 +88,7 @@ pub struct Applier {
     mvcc: Mvcc,
     hub: WatchHub,
     remover: Remover,
+    index_saver: IndexSaver,
     recorder: Recorder,
     position: Position,
     /// The last compaction that was handed to the remover.
@@ -112,13 +114,22 @@ impl Applier {
         let hub = WatchHub::new(mvcc.clone());
         let lessor = Lessor::load(&version)?;
         let remover = Remover::spawn(mvcc.clone()).map_err(OpenError::Thread)?;
+        let index_saver = IndexSaver::load(&version)?;
         let compaction = version.compact_revision;
         let tokens = SimpleTokens::new(DEFAULT_TOKEN_TTL);
         let writer = Writer::new(version, made_unix_ms);
         let core = Core { writer, lessor: lessor.clone(), tokens, options, batch_level: 0 };
         let recorder = Recorder::load(&*backend, mvcc.clone())?;
-        let applier =
-            Applier { core, recorder, mvcc: mvcc.clone(), hub: hub.clone(), remover, position, compaction };
+        let applier = Applier {
+            core,
+            recorder,
+            mvcc: mvcc.clone(),
+            hub: hub.clone(),
+            remover,
+            index_saver,
+            position,
+            compaction,
+        };
         applier.remove_from(compact_finished, false);
         Ok((applier, mvcc, hub, lessor))
     }
@@ -217,6 +228,7 @@ impl Applier {
         self.mvcc.counts().commit_seconds.observe(began.elapsed().as_secs_f64());
         failpoint::pass(Point::ApplyAfterWrite);
         let compact_revision = version.compact_revision;
+        self.index_saver.note(&version, changes.iter().map(Vec::len).sum());
         self.mvcc.cache_values(changes.iter_mut().flatten());
         self.mvcc.publish(version);
         self.count(&changes);
@@ -283,6 +295,7 @@ impl Applier {
             load::load(&backend).map_err(FatalError::Install)?;
         self.position = load_position(&*backend).map_err(FatalError::Install)?;
         self.recorder = Recorder::load(&*backend, self.mvcc.clone()).map_err(FatalError::Install)?;
+        self.index_saver = IndexSaver::load(&version).map_err(FatalError::Install)?;
         self.core.lessor.reload(&version).map_err(FatalError::Install)?;
         self.core.writer = Writer::new(version.clone(), made_unix_ms);
         // This member did not see the commands that ended tokens in the meantime.

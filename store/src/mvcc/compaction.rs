@@ -12,7 +12,7 @@
 //! Each step writes down how far the walk is (`compact_reached`), so that a restart goes on from there. A step that fails is
 //! tried again after a pause. Apply never depends on how far the removal is.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -26,11 +26,12 @@ use super::hash::{KvHash, hash_for_compaction};
 use super::load::{self, COMPACT_FINISHED, COMPACT_REACHED};
 use super::read::{corrupt, log_record};
 use super::{Mvcc, times};
-use crate::backend::{Backend, BackendError, Column, View, WriteBatch};
+use crate::backend::{Backend, BackendError, Column, Cursor, View, WriteBatch};
 use crate::failpoint::{self, Point};
 use crate::host::{self, Thread};
 use crate::limits::{
-    COMPACTION_PAUSE, COMPACTION_RETRY, COMPACTION_RETRY_LOOK, COMPACTION_STEP_BYTES, COMPACTION_STEP_RECORDS,
+    COMPACTION_KNOWN_BYTES, COMPACTION_PAUSE, COMPACTION_RETRY, COMPACTION_RETRY_LOOK, COMPACTION_STEP_BYTES,
+    COMPACTION_STEP_RECORDS, STEPS_BEFORE_SEEK,
 };
 use crate::revision::Revision;
 
@@ -46,7 +47,7 @@ fn step_records() -> usize {
 }
 
 fn shortest_pause() -> Duration {
-    PACE.get().map(|pace| pace.1).filter(|pause| !pause.is_zero()).unwrap_or(COMPACTION_PAUSE)
+    PACE.get().map_or(Duration::ZERO, |pace| pace.1)
 }
 
 /// One removal under way.
@@ -61,6 +62,19 @@ pub struct Compaction {
     step_records: usize,
     /// Versions that went so far.
     removed: u64,
+    known: Known,
+}
+
+/// The version that is left of each key that the walk has passed lately, if any. It saves a seek for the key's next change.
+#[derive(Debug, Clone, Default)]
+struct Known {
+    newest: HashMap<Vec<u8>, Option<Revision>>,
+    bytes: usize,
+}
+
+impl Known {
+    /// The map and the allocator take about this much beside each key.
+    const ENTRY_BYTES: usize = 96;
 }
 
 /// Where the next step begins.
@@ -99,7 +113,7 @@ impl Compaction {
     /// Like [`Self::resume`], but ignores the progress of an earlier process.
     pub fn new(finished: i64, target: i64) -> Self {
         let place = Place::Log(Revision::new(finished.clamp(0, target.max(0)), 0));
-        Self { finished, target, place, step_records: step_records(), removed: 0 }
+        Self { finished, target, place, step_records: step_records(), removed: 0, known: Known::default() }
     }
 
     /// From the last finished compaction (the delete kept at exactly that revision goes now) to `target`, or from where an
@@ -109,12 +123,21 @@ impl Compaction {
         // All before it is done, whatever the target was. At it, deletes may have been kept.
         let first = finished.max(reached.unwrap_or(0)).clamp(0, target.max(0));
         let place = Place::Log(Revision::new(first, 0));
-        Ok(Self { finished, target, place, step_records: step_records(), removed: 0 })
+        Ok(Self {
+            finished,
+            target,
+            place,
+            step_records: step_records(),
+            removed: 0,
+            known: Known::default(),
+        })
     }
 
     /// Does one bounded piece of work; true when there is no more.
     pub fn step(&mut self, backend: &dyn Backend) -> Result<bool, BackendError> {
-        let (Piece { mut batch, removed, .. }, place) = backend.read(|view| self.gather(view))?;
+        // A step that fails must leave nothing known. During a step nothing is forgotten, because the view lacks its deletes.
+        let mut known = std::mem::take(&mut self.known);
+        let (Piece { mut batch, removed, .. }, place) = backend.read(|view| self.gather(view, &mut known))?;
         match place {
             Place::Log(next) => batch.put(Column::Meta, COMPACT_REACHED, codec::i64_value(next.main)),
             Place::Times(_) => batch.put(Column::Meta, COMPACT_REACHED, codec::i64_value(self.target)),
@@ -126,14 +149,17 @@ impl Compaction {
         backend.write(&batch)?;
         self.removed += removed;
         self.place = place;
+        if known.bytes < COMPACTION_KNOWN_BYTES {
+            self.known = known;
+        }
         Ok(place == Place::End)
     }
 
     /// Returns the deletes of the next step, and where the one after it begins.
-    fn gather(&self, view: &dyn View) -> Result<(Piece, Place), BackendError> {
+    fn gather(&self, view: &dyn View, known: &mut Known) -> Result<(Piece, Place), BackendError> {
         let (mut piece, mut place) = (Piece::default(), self.place);
         if let Place::Log(from) = place {
-            place = self.superseded(view, from, &mut piece)?;
+            place = self.superseded(view, from, &mut piece, known)?;
         }
         if let Place::Times(from) = place {
             let room = self.step_records - piece.records;
@@ -144,32 +170,43 @@ impl Compaction {
     }
 
     /// Removes what the changes from `from` on supersede.
-    fn superseded(&self, view: &dyn View, from: Revision, piece: &mut Piece) -> Result<Place, BackendError> {
+    fn superseded(
+        &self,
+        view: &dyn View,
+        from: Revision,
+        piece: &mut Piece,
+        known: &mut Known,
+    ) -> Result<Place, BackendError> {
         let lower = codec::log_key(from);
         let upper = codec::log_key(Revision::new(self.target + 1, 0));
         let mut cursor = view.cursor(Column::Log, &lower, &upper);
         cursor.seek(&lower)?;
-        // For each key of this step, the version that is left, if any.
-        let mut newest: BTreeMap<Vec<u8>, Option<Revision>> = BTreeMap::new();
+        let mut versions = view.short_cursor(Column::Kv, &[], STEPS_BEFORE_SEEK);
         while let Some((at, bytes)) = cursor.item() {
             let revision = codec::parse_log_key(at).ok_or_else(|| corrupt(Column::Log, at))?;
             if piece.is_full(self.step_records) {
                 return Ok(Place::Log(revision));
             }
             let (meta, key) = log_record(at, bytes)?;
-            let previous = match newest.get(key) {
-                Some(previous) => *previous,
-                None => self.previous(view, key, revision, meta)?,
+            let stays = meta.kind == Kind::Put || revision.main == self.target;
+            let left = stays.then_some(revision);
+            let previous = if let Some(newest) = known.newest.get_mut(key) {
+                std::mem::replace(newest, left)
+            } else {
+                known.newest.insert(key.to_vec(), left);
+                known.bytes += key.len() + Known::ENTRY_BYTES;
+                piece.key_bytes += key.len();
+                if self.may_supersede(revision, meta) {
+                    previous(view, &mut *versions, key, revision)?
+                } else {
+                    None
+                }
             };
             if let Some(previous) = previous {
                 piece.remove(key, previous);
             }
-            let stays = meta.kind == Kind::Put || revision.main == self.target;
             if !stays {
                 piece.remove(key, revision);
-            }
-            if newest.insert(key.to_vec(), stays.then_some(revision)).is_none() {
-                piece.key_bytes += key.len();
             }
             piece.records += 1;
             cursor.next()?;
@@ -177,30 +214,36 @@ impl Compaction {
         Ok(Place::Times(0))
     }
 
-    /// The version of `key` that the change at `revision` superseded, if it can be there still.
-    fn previous(
-        &self,
-        view: &dyn View,
-        key: &[u8],
-        revision: Revision,
-        meta: Meta,
-    ) -> Result<Option<Revision>, BackendError> {
+    /// Whether an older version of the key can still be there.
+    fn may_supersede(&self, revision: Revision, meta: Meta) -> bool {
         // A key that is made anew follows nothing or a delete, which has gone by itself unless it is as new as the target.
         let is_made_anew = meta.kind == Kind::Put && meta.version <= 1;
-        if revision.main <= self.finished || (is_made_anew && revision.main < self.target) {
-            return Ok(None);
-        }
-        // Older versions stand behind newer ones.
-        let mut behind = codec::kv_key(key, revision);
-        behind.push(0);
-        let mut past_key = codec::kv_prefix(key);
-        past_key.extend_from_slice(&[0xff; 13]);
-        let mut cursor = view.cursor(Column::Kv, &behind, &past_key);
-        cursor.seek(&behind)?;
-        let Some((at, _)) = cursor.item() else { return Ok(None) };
-        let (_, previous) = codec::split_kv_revision(at).ok_or_else(|| corrupt(Column::Kv, at))?;
-        Ok(Some(previous))
+        revision.main > self.finished && !(is_made_anew && revision.main < self.target)
     }
+}
+
+/// The version of `key` before the one at `revision`. `versions` is a short cursor, which is reused because a new one costs as
+/// much as a seek.
+fn previous(
+    view: &dyn View,
+    versions: &mut dyn Cursor,
+    key: &[u8],
+    revision: Revision,
+) -> Result<Option<Revision>, BackendError> {
+    // Older versions stand behind newer ones.
+    let (prefix, mut behind) = (codec::kv_prefix(key), codec::kv_key(key, revision));
+    behind.push(0);
+    let found = |cursor: &dyn Cursor| {
+        let Some((at, _)) = cursor.item().filter(|(at, _)| at.starts_with(&prefix)) else { return Ok(None) };
+        Ok(Some(codec::split_kv_revision(at).ok_or_else(|| corrupt(Column::Kv, at))?.1))
+    };
+    versions.seek(&behind)?;
+    if !versions.gave_up() {
+        return found(versions);
+    }
+    let mut cursor = view.cursor(Column::Kv, &behind, &[&prefix[..], &[0xff; 13]].concat());
+    cursor.seek(&behind)?;
+    found(&*cursor)
 }
 
 /// One compaction for the removal thread.
@@ -352,9 +395,9 @@ fn timed_step(
     Ok((!done).then_some(worked))
 }
 
-/// The first steps run without a pause: a small compaction is done at once. A large one works a third of the time.
+/// The first steps run without a pause: a small compaction is done at once. A large one works half of the time.
 fn pause(running: Duration, worked: Duration) -> Duration {
-    if running < COMPACTION_PAUSE { Duration::ZERO } else { shortest_pause().max(2 * worked) }
+    if running < COMPACTION_PAUSE { Duration::ZERO } else { shortest_pause().max(worked) }
 }
 
 #[cfg(test)]

@@ -157,8 +157,8 @@ impl Mvcc {
         hash_view(view, revision, compact_revision, &|change| kept_at(view, change, until))
     }
 
-    /// One number for every record of the state but for the position in the raft log, which no two members need share at
-    /// the same moment.
+    /// One number for every record of the state but for the position in the raft log and the saved index, which no two members
+    /// need share at the same moment.
     pub fn hash_all(&self) -> Result<u32, Error> {
         let version = self.version();
         version.backend.read(hash_columns).map_err(|error| {
@@ -190,7 +190,9 @@ fn hash_columns(view: &dyn View) -> Result<u32, BackendError> {
         let mut cursor = view.cursor(column, &[], if column == Column::Meta { ARCHIVE_START } else { &[] });
         cursor.seek(&[])?;
         while let Some((key, value)) = cursor.item() {
-            if column != Column::Meta || !super::load::is_position(key) {
+            if column != Column::Meta
+                || !(super::load::is_position(key) || key.starts_with(super::saved_index::HEAD))
+            {
                 hash = crc32c::crc32c_append(hash, key);
                 hash = crc32c::crc32c_append(hash, value);
             }

@@ -36,7 +36,7 @@ pub fn each<E: From<BackendError>>(
     take: &mut dyn FnMut(&Change<'_>) -> Result<(), E>,
 ) -> Result<(), E> {
     let upper = if last == i64::MAX { Vec::new() } else { codec::log_key(Revision::new(last + 1, 0)) };
-    let mut cursor = view.cursor(Column::Log, &[], &upper);
+    let mut cursor = view.bulk_cursor(Column::Log, &[], &upper);
     cursor.seek(&[])?;
     while let Some((at, bytes)) = cursor.item() {
         let revision = codec::parse_log_key(at).ok_or_else(|| corrupt(Column::Log, at))?;

@@ -53,11 +53,16 @@ pub fn load(backend: &Arc<dyn Backend>) -> Result<Loaded, BackendError> {
     backend.read(|view| {
         check_format(number(view, FORMAT_VERSION)?)?;
         let revision = number(view, REVISION)?.unwrap_or(Revision::FRESH_STORE);
+        let compact_revision = number(view, COMPACT_SCHEDULED)?.unwrap_or(NEVER_COMPACTED);
+        let index = match super::saved_index::load(view, compact_revision)? {
+            Some((index, saved)) => load_index::replay(&**backend, index, saved + 1)?,
+            None => load_index::load(&**backend, revision)?,
+        };
         let version = Version {
             backend: backend.clone(),
-            index: load_index::load(&**backend, revision)?,
+            index,
             revision,
-            compact_revision: number(view, COMPACT_SCHEDULED)?.unwrap_or(NEVER_COMPACTED),
+            compact_revision,
             members: Arc::new(load_members(view)?),
             alarms: Arc::new(Alarms::load(view)?),
             auth: Arc::new(auth_record::load(view)?),

@@ -40,8 +40,13 @@ pub fn load(backend: &dyn Backend, newest: i64) -> Result<Index, BackendError> {
     if newest - oldest > LOAD_ALONE_REVISIONS {
         return in_halves(backend, oldest.midpoint(newest), SIZES);
     }
-    let mut index = Index::default();
-    read(backend, &[], &[], SIZES, |batch| index = index.merged(overlaid(Part::default(), batch.all())))?;
+    replay(backend, Index::default(), 0)
+}
+
+/// Adds the changes from the revision `first` on to `index`.
+pub fn replay(backend: &dyn Backend, mut index: Index, first: i64) -> Result<Index, BackendError> {
+    let lower = codec::log_key(Revision::new(first, 0));
+    read(backend, &lower, &[], SIZES, |batch| index = index.merged(overlaid(Part::default(), batch.all())))?;
     Ok(index)
 }
 

@@ -27,6 +27,7 @@ pub mod range_wire;
 pub mod read;
 pub mod read_txn;
 mod replay;
+pub(crate) mod saved_index;
 pub mod scan;
 pub mod times;
 mod value_cache;

@@ -23,6 +23,7 @@ use crate::error::Error;
 use crate::host::{self, Pace};
 use crate::limits::{SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNKS_IN_FLIGHT};
 use crate::snapshot_file::export::Content;
+use crate::snapshot_file::sorted_values::SortedValues;
 use crate::snapshot_file::spool::Spool;
 use crate::snapshot_file::{FileError, export};
 
@@ -80,6 +81,7 @@ fn build(
     wanted: impl Fn() -> bool,
 ) -> Result<(Spool, u64), FileError> {
     let mut file = Spool::new(files.temporary_file().map_err(FileError::Write)?);
+    let mut runs = Spool::new(files.temporary_file().map_err(FileError::Write)?);
     let mut outcome: Result<u64, FileError> = Err(FileError::Unwanted);
     let pace = Pace::begin();
     let step = || {
@@ -87,12 +89,9 @@ fn build(
         wanted()
     };
     context.mvcc.version().backend.view(&mut |view| {
-        outcome = export::export_with(
-            view,
-            BufWriter::with_capacity(SNAPSHOT_CHUNK_BYTES, &mut file),
-            content,
-            step,
-        );
+        let out = BufWriter::with_capacity(SNAPSHOT_CHUNK_BYTES, &mut file);
+        outcome = SortedValues::of(view, &mut runs, step)
+            .and_then(|values| export::export_with(view, values, out, content, step));
     })?;
     outcome.map(|total_bytes| (file, total_bytes))
 }

@@ -1,6 +1,6 @@
 //! Writes a view of the state as a bbolt file with etcd's buckets.
 //!
-//! `log` holds the history in the order of the bucket `key`; the value of each put is fetched from `kv`. Memory does not
+//! `log` holds the history in the order of the bucket `key`; the value of each put is sorted or looked up. Memory does not
 //! grow with the state. Source of names and contents: etcd v3.6 `server/storage/schema`.
 
 use std::io::{Seek, Write};
@@ -8,6 +8,7 @@ use std::io::{Seek, Write};
 use bytes::Bytes;
 
 use super::records::{self, ConfState};
+use super::sorted_values::SortedValues;
 use super::{BoltWriter, FileError, copied};
 use crate::backend::{Column, View};
 use crate::cluster::MemberTable;
@@ -24,7 +25,7 @@ const CHANGES_PER_LOOK: usize = 1024;
 
 /// Writes the file to the beginning of `out`; how many bytes it has. Gives up once `wanted` says no.
 pub fn export<W: Write + Seek>(view: &dyn View, out: W, wanted: impl Fn() -> bool) -> Result<u64, FileError> {
-    export_with(view, out, Content::State, wanted)
+    export_with(view, SortedValues::default(), out, Content::State, wanted)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -35,6 +36,7 @@ pub(crate) enum Content {
 
 pub(crate) fn export_with<W: Write + Seek>(
     view: &dyn View,
+    values: SortedValues<'_>,
     out: W,
     content: Content,
     wanted: impl Fn() -> bool,
@@ -46,7 +48,7 @@ pub(crate) fn export_with<W: Write + Seek>(
     start(&mut file, records::CLUSTER)?;
     put(&mut file, records::CLUSTER_VERSION_KEY.as_bytes(), STORAGE_VERSION.as_bytes())?;
     start(&mut file, records::KEY)?;
-    changes(view, &mut file, &wanted)?;
+    changes(view, values, &mut file, &wanted)?;
     start(&mut file, records::LEASE)?;
     leases(view, &mut file)?;
     members(&mut file, &table)?;
@@ -75,6 +77,7 @@ fn put<W: Write + Seek>(file: &mut BoltWriter<W>, key: &[u8], value: &[u8]) -> R
 
 fn changes<W: Write + Seek>(
     view: &dyn View,
+    mut values: SortedValues<'_>,
     file: &mut BoltWriter<W>,
     wanted: impl Fn() -> bool,
 ) -> Result<(), FileError> {
@@ -85,7 +88,8 @@ fn changes<W: Write + Seek>(
         }
         written += 1;
         let (at, meta, key) = (change.at, change.meta, Bytes::copy_from_slice(change.key));
-        let value = records::change_value(at, meta, key, change.value(view)?);
+        let value = values.take(at).map_err(FileError::Read)?.map_or_else(|| change.value(view), Ok)?;
+        let value = records::change_value(at, meta, key, value);
         put(file, &records::change_key(at, meta.kind), &value)
     })
 }

@@ -20,6 +20,7 @@ pub mod reader;
 pub mod records;
 pub mod restore;
 pub mod seal;
+pub(crate) mod sorted_values;
 pub(crate) mod spool;
 pub mod status;
 pub mod writer;

@@ -1,10 +1,11 @@
-//! The temporary file of a snapshot that is being sent: written once, then read once from its start.
+//! The temporary file of a snapshot that is being sent: written once, then read once.
 //!
 //! It is as large as the state. Left to itself, the kernel would cache all of it, write it in one burst and free it in one step, and
 //! the log's syncs would wait behind each of those. So it goes to the disk, and leaves it, [`SNAPSHOT_SYNC_BYTES`] at a time.
 
 use std::fs::File;
 use std::io::{self, Seek, SeekFrom, Write};
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
 
 use nix::fcntl::{FallocateFlags, PosixFadviseAdvice, fallocate, posix_fadvise};
@@ -35,6 +36,11 @@ impl Spool {
         Ok(())
     }
 
+    /// Reads a part of the file, which stays on disk until the spool is dropped.
+    pub fn reader(&self, span: Range<u64>) -> impl io::Read {
+        Part { file: &self.file, span }
+    }
+
     fn free_before(&mut self, end: u64) {
         while self.freed_bytes + STEP_BYTES <= end {
             let hole = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_KEEP_SIZE;
@@ -42,6 +48,20 @@ impl Spool {
             let _ = fallocate(&self.file, hole, self.freed_bytes.cast_signed(), STEP_BYTES.cast_signed());
             self.freed_bytes += STEP_BYTES;
         }
+    }
+}
+
+struct Part<'a> {
+    file: &'a File,
+    span: Range<u64>,
+}
+
+impl io::Read for Part<'_> {
+    fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
+        let length = (self.span.end - self.span.start).min(bytes.len() as u64);
+        self.file.read_exact_at(&mut bytes[..length as usize], self.span.start)?;
+        self.span.start += length;
+        Ok(length as usize)
     }
 }
 
