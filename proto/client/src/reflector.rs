@@ -399,7 +399,7 @@ impl<K: Send + Sync + 'static> Following<K> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     use async_trait::async_trait;
@@ -421,6 +421,10 @@ mod tests {
     struct Server {
         asked: AtomicUsize,
         behaviour: Behaviour,
+    }
+
+    pub(crate) fn absent_server() -> Arc<dyn Transport> {
+        Arc::new(Arc::new(Server { asked: AtomicUsize::new(0), behaviour: Behaviour::Away }))
     }
 
     enum Behaviour {

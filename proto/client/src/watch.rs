@@ -5,7 +5,7 @@
 //! subscription means that the stream broke, and the subscriber subscribes again from where it was.
 //! Not promised: that one slow subscriber does not slow the others down (they share a stream).
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -74,13 +74,13 @@ impl WatchLink {
 struct Driver {
     transport: Arc<dyn Transport>,
     commands: mpsc::Receiver<Command>,
-    subscriptions: HashMap<u64, mpsc::Sender<Response>>,
+    subscriptions: BTreeMap<u64, mpsc::Sender<Response>>,
     next_id: u64,
 }
 
 impl Driver {
     fn new(transport: Arc<dyn Transport>, commands: mpsc::Receiver<Command>) -> Self {
-        Self { transport, commands, subscriptions: HashMap::new(), next_id: 1 }
+        Self { transport, commands, subscriptions: BTreeMap::new(), next_id: 1 }
     }
 
     async fn run(mut self) {
@@ -132,6 +132,17 @@ impl Driver {
 
     /// False if the stream no longer takes requests.
     async fn begin(&mut self, requests: &mpsc::Sender<WatchRequest>, command: Command) -> bool {
+        // The server limits a stream's subscriptions, and no answer reveals a dropped one whose objects never change.
+        let dropped = self.subscriptions.extract_if(.., |_, subscriber| subscriber.is_closed());
+        for (watch_id, _) in Vec::from_iter(dropped) {
+            if requests
+                .send(WatchRequest { request: Some(Request::Cancel(WatchCancel { watch_id })) })
+                .await
+                .is_err()
+            {
+                return false;
+            }
+        }
         let watch_id = self.next_id;
         self.next_id += 1;
         let (sender, answers) = mpsc::channel(ANSWERS_PER_SUBSCRIPTION);
@@ -162,4 +173,22 @@ impl Driver {
 
 fn log_break(error: &Error) {
     tracing::debug!(%error, "watch stream broke; subscriptions resume on a new one");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_dropped_subscription_is_cancelled_before_the_next_begins() {
+        let transport = crate::reflector::tests::absent_server();
+        let mut driver = Driver::new(transport, mpsc::channel(1).1);
+        let (requests, mut sent) = mpsc::channel(3);
+        for _ in 0..2 {
+            let (subscription, _dropped_after_its_start) = oneshot::channel();
+            assert!(driver.begin(&requests, Command { create: WatchCreate::default(), subscription }).await);
+        }
+        let sent = [(); 3].map(|()| sent.try_recv().unwrap().request);
+        assert_eq!(sent[1], Some(Request::Cancel(WatchCancel { watch_id: 1 })));
+    }
 }
