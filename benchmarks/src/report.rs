@@ -10,7 +10,7 @@ use crate::spread::Spread;
 
 pub struct Row {
     pub name: &'static str,
-    /// Of the ratio of operations per second, and of the ratio of the 99th percentile.
+    /// Of the ratio of operations per CPU second, and of the ratio of the 99th percentile.
     pub aim: &'static str,
     pub p99_aim: &'static str,
     pub ours: Vec<Sample>,
@@ -42,6 +42,7 @@ pub struct Report {
     head: String,
     rows: Vec<String>,
     figures: Vec<String>,
+    floor: Vec<Sample>,
     /// The head of the table and its lines.
     profile: Vec<String>,
 }
@@ -49,7 +50,15 @@ pub struct Report {
 impl Report {
     /// `head` says on what, beside what and how it was measured.
     pub fn new(what: &'static str, stock: &'static str, head: String) -> Self {
-        Self { what, stock, head, rows: Vec::new(), figures: Vec::new(), profile: Vec::new() }
+        Self {
+            what,
+            stock,
+            head,
+            rows: Vec::new(),
+            figures: Vec::new(),
+            floor: Vec::new(),
+            profile: Vec::new(),
+        }
     }
 
     pub fn begin(&self) {
@@ -58,14 +67,18 @@ impl Report {
 
     fn columns(&self) -> String {
         format!(
-            "| per second, median (min to max) | Balsa | {} | ratio | aim | p50 ms | p99 ms | p99 ratio | aim | longest ms | \
-             servers' CPU, µs each |\n|---|---|---|---|---|---|---|---|---|---|---|",
+            "| per second, median (min to max) | Balsa | {} | ratio | p50 ms | p99 ms | p99 ratio | aim | longest ms | \
+             servers' CPU, µs each | work per CPU second, ratio | aim | floor: CPU µs, p50 ms |\n|---|---|---|---|---|---|---|---|---|---|---|---|---|",
             self.stock
         )
     }
 
+    pub(crate) fn floor_of_next_row(&mut self, floor: Vec<Sample>) {
+        self.floor = floor;
+    }
+
     pub fn row(&mut self, row: Row) {
-        let line = render(&row);
+        let line = render(&row, &std::mem::take(&mut self.floor));
         println!("{line}");
         self.rows.push(line);
     }
@@ -130,7 +143,7 @@ pub(crate) fn without_aims(page: &str) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-fn render(row: &Row) -> String {
+fn render(row: &Row, floor: &[Sample]) -> String {
     let of = |samples: &[Sample], figure: fn(&Sample) -> f64| samples.iter().map(figure).collect::<Spread>();
     let pair =
         |figure: fn(&Sample) -> f64| (of(&row.ours, figure).median(), of(&row.theirs, figure).median());
@@ -138,6 +151,11 @@ fn render(row: &Row) -> String {
     let (p50, p99, cpu) = (pair(|s| s.p50_ms), pair(|s| s.p99_ms), pair(|s| s.cpu_us));
     let longest = pair(|s| s.longest_ms);
     let both = |(ours, theirs): (f64, f64), digits: usize| format!("{ours:.digits$} : {theirs:.digits$}");
+    let work = if cpu.0 > 0.0 { format!("{:.2}", cpu.1 / cpu.0) } else { String::new() };
+    let floor = match floor {
+        [] => String::new(),
+        _ => format!("{:.0}, {:.2}", of(floor, |s| s.cpu_us).median(), of(floor, |s| s.p50_ms).median()),
+    };
     let mut cpu = if cpu.0 > 0.0 { both(cpu, 0) } else { String::new() };
     let client = pair(|s| s.client_cpu_us).0;
     if client > 0.0 {
@@ -147,7 +165,7 @@ fn render(row: &Row) -> String {
     let (ratio, p99_ratio) = (ours.median() / theirs.median(), p99.0 / p99.1);
     let (p50, p99, longest) = (both(p50, 2), both(p99, 2), both(longest, 0));
     format!(
-        "| {name} | {ours} | {theirs} | {ratio:.2} | {aim} | {p50} | {p99} | {p99_ratio:.2} | {p99_aim} | {longest} | {cpu} |"
+        "| {name} | {ours} | {theirs} | {ratio:.2} | {p50} | {p99} | {p99_ratio:.2} | {p99_aim} | {longest} | {cpu} | {work} | {aim} | {floor} |"
     )
 }
 

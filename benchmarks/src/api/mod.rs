@@ -43,17 +43,17 @@ enum Work {
 }
 
 const LINES: [(&str, Work, [&str; 2]); 8] = [
-    ("create a ConfigMap of 1 KB, 1 client", Work::Requests(Operation::Create, 1), ["≥ 2", ""]),
-    ("create a ConfigMap of 1 KB, 64 clients", Work::Requests(Operation::Create, 64), ["≥ 4", ""]),
-    ("get, 64 clients", Work::Requests(Operation::Get, 64), ["≥ 5", ""]),
-    ("merge patch, 64 clients", Work::Requests(Operation::Patch, 64), ["≥ 4", ""]),
-    ("list of 5,000 × 1 KB, 8 clients", Work::Requests(Operation::List, 8), ["≥ 10", ""]),
+    ("create a ConfigMap of 1 KB, 1 client", Work::Requests(Operation::Create, 1), ["", ""]),
+    ("create a ConfigMap of 1 KB, 64 clients", Work::Requests(Operation::Create, 64), ["≥ 6", ""]),
+    ("get, 64 clients", Work::Requests(Operation::Get, 64), ["≥ 8", ""]),
+    ("merge patch, 64 clients", Work::Requests(Operation::Patch, 64), ["≥ 6", ""]),
+    ("list of 5,000 × 1 KB, 8 clients", Work::Requests(Operation::List, 8), ["≥ 12", ""]),
     ("page of 500 of them, 8 clients", Work::Requests(Operation::Page, 8), ["≥ 10", ""]),
-    ("deliveries, 200 watchers × 500 changes of 1 client", Work::Watchers { writers: 1 }, ["≥ 5", "≤ 0.2"]),
+    ("deliveries, 200 watchers × 500 changes of 1 client", Work::Watchers { writers: 1 }, ["≥ 8", "≤ 0.2"]),
     (
         "deliveries, 200 watchers × 500 changes of 20 clients",
         Work::Watchers { writers: 20 },
-        ["≥ 5", "≤ 0.2"],
+        ["≥ 8", "≤ 0.2"],
     ),
 ];
 

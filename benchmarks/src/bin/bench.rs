@@ -26,6 +26,9 @@ enum Benchmark {
     ///
     /// Rewrites docs/reference/benchmarks.md unless --quick, --only, --stock or --tls is given.
     Store(store::Options),
+    /// Serve constant answers, for the floor of a row of `store`
+    #[command(hide = true)]
+    StoreFloor(store::floor::Options),
     /// Compare ways to read current values from an aging RocksDB, without a server
     Layouts,
     /// Measure an idle node, pod start-up and 110 probes a second, with the container runtime's share
@@ -72,6 +75,7 @@ fn main() -> Result<()> {
         }
         Benchmark::History(options) => history::run(&options),
         Benchmark::Scale(options) => scale::run(&options),
+        Benchmark::StoreFloor(options) => store::floor::serve(&options),
         Benchmark::Layouts => store::layouts::run(),
         Benchmark::Node(options) => node::run(&options),
         Benchmark::Controllers(options) => controllers::run(&options),

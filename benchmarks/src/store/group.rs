@@ -7,6 +7,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use balsa_lab::{Process, eventually, process, usage};
+use balsa_wire::archive::archive_client::ArchiveClient;
+use balsa_wire::archive::{ConfigureRequest, Keep, Rule};
 use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
 use balsa_wire::etcd::etcdserverpb::{RangeRequest, RangeResponse, StatusRequest};
 use tokio::runtime::Runtime;
@@ -95,6 +97,9 @@ impl Group {
             let ended = member.ended();
             anyhow::ensure!(ended.is_none(), "a member did not start:\n{}", member.log_tail(10));
         }
+        if setup.program == Program::Balsa {
+            eventually("an archive", PATIENCE, || runtime.block_on(keep_history(&group.endpoint(0))))?;
+        }
         Ok(group)
     }
 
@@ -169,13 +174,7 @@ impl Group {
 
     /// Runs one round, and adds the processor time that the members and this process took for each operation.
     pub fn metered(&self, runtime: &Runtime, round: impl Future<Output = Result<Sample>>) -> Result<Sample> {
-        let used = || [self.cpu_seconds(), usage::cpu_seconds(std::process::id())];
-        let before = used();
-        let sample = runtime.block_on(round)?;
-        let after = used();
-        let [cpu_us, client_cpu_us] =
-            [0, 1].map(|at| (after[at] - before[at]) * 1e6 / sample.operations.max(1) as f64);
-        Ok(Sample { cpu_us, client_cpu_us, ..sample })
+        metered(|| self.cpu_seconds(), runtime, round)
     }
 
     pub fn pid(&self, member: usize) -> u32 {
@@ -194,6 +193,29 @@ impl Group {
     pub fn resident_mib(&self) -> Spread {
         self.pids().map(usage::resident_mib).collect()
     }
+}
+
+pub(super) fn metered(
+    server_seconds: impl Fn() -> f64,
+    runtime: &Runtime,
+    round: impl Future<Output = Result<Sample>>,
+) -> Result<Sample> {
+    let used = || [server_seconds(), usage::cpu_seconds(std::process::id())];
+    let before = used();
+    let sample = runtime.block_on(round)?;
+    let after = used();
+    let [cpu_us, client_cpu_us] =
+        [0, 1].map(|at| (after[at] - before[at]) * 1e6 / sample.operations.max(1) as f64);
+    Ok(Sample { cpu_us, client_cpu_us, ..sample })
+}
+
+/// Turns the history archive on for all keys, as a cluster has it for most.
+async fn keep_history(endpoint: &str) -> Result<()> {
+    let rules = vec![Rule { keep: Keep::Versions.into(), ..Rule::default() }];
+    ArchiveClient::new(channel(endpoint, identity).await?)
+        .configure(ConfigureRequest { rules, ..Default::default() })
+        .await?;
+    Ok(())
 }
 
 /// Bounded: whatever else listens there may take the question and never answer.

@@ -87,7 +87,7 @@ fn one(setup: &Setup, dir: &Path, runtime: &Runtime) -> Result<(Figures, Vec<(&'
         ("restart to serving right after loading 1,000,000 keys, s", "< 1 s", restart),
         ("… once all members are idle, s", "< 1 s", idle_restart),
         ("… with a second version of each key, s", "< 1 s", aged_restart),
-        ("a snapshot of 1,000,000 keys beside those puts, s", "", snapshot.seconds),
+        ("a snapshot of 1,000,000 keys beside those puts, s", "≤ 1.5", snapshot.seconds),
         ("… defragmentation, s", "", defragment.seconds),
         ("… compaction, s", "", compact.seconds),
     ];
@@ -95,7 +95,7 @@ fn one(setup: &Setup, dir: &Path, runtime: &Runtime) -> Result<(Figures, Vec<(&'
 }
 
 /// After a bulk load all three members rewrite their files for a while, on the processors that a restart needs.
-fn wait_until_idle(group: &Group) -> Result<()> {
+pub(super) fn wait_until_idle(group: &Group) -> Result<()> {
     eventually("idle members", Duration::from_secs(120), || {
         let before = group.cpu_seconds();
         std::thread::sleep(Duration::from_secs(1));

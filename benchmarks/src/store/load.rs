@@ -21,7 +21,7 @@ use crate::sample::{self, Sample};
 pub const VALUE_BYTES: usize = 256;
 const VALUE: Bytes = Bytes::from_static(&[b'x'; VALUE_BYTES]);
 /// Keys that puts, updates and gets of one key go round.
-const KEYS: u64 = 10_000;
+pub(super) const KEYS: u64 = 10_000;
 /// Keys that lists, pages and counts see; nothing else touches them.
 pub const LIST_KEYS: u64 = 10_000;
 const PAGE_KEYS: i64 = 500;

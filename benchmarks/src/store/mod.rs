@@ -10,6 +10,7 @@
 
 mod aged;
 pub mod fan_out;
+pub mod floor;
 mod gateway;
 pub mod group;
 mod growth;
@@ -19,6 +20,7 @@ pub mod large;
 pub mod layouts;
 pub mod line;
 pub mod load;
+mod long_history;
 mod many_watchers;
 mod ordinary;
 mod profile;
@@ -32,6 +34,7 @@ use anyhow::{Context, Result};
 use balsa_lab::usage;
 use tokio::runtime::Runtime;
 
+use self::floor::Quorum;
 use self::group::{Group, Program, Setup};
 use self::load::Operation;
 use super::report::{Figures, Report, Row};
@@ -96,15 +99,15 @@ enum Work {
     Gateway { limit: usize },
 }
 
-/// Each row ends with its aims for the rate and for the 99th percentile.
+/// Each row ends with its aims for the ratio of CPU time and for the 99th percentile.
 const LINES: [(&str, Work, [&str; 2]); 27] = [
-    ("tonic: put, 1 client", Work::Ordinary(Operation::Put, 1), ["≥ 1.2", ""]),
+    ("tonic: put, 1 client", Work::Ordinary(Operation::Put, 1), ["≥ 2", ""]),
     ("tonic: put, 64 clients", Work::Ordinary(Operation::Put, 64), ["≥ 3", ""]),
     ("tonic: put, 512 clients", Work::Ordinary(Operation::Put, 512), ["≥ 3", ""]),
     ("tonic: read, then compare and set, 64 clients", Work::Ordinary(Operation::Update, 64), ["≥ 3", ""]),
-    ("tonic: get, 64 clients", Work::Ordinary(Operation::Get, 64), ["≥ 2", ""]),
+    ("tonic: get, 64 clients", Work::Ordinary(Operation::Get, 64), ["≥ 3", ""]),
     ("tonic: serializable get, 64 clients", Work::Ordinary(Operation::SerializableGet, 64), ["≥ 2", ""]),
-    ("tonic: list of 10,000 keys, 8 clients", Work::Ordinary(Operation::List, 8), ["≥ 4", ""]),
+    ("tonic: list of 10,000 keys, 8 clients", Work::Ordinary(Operation::List, 8), ["≥ 8", ""]),
     ("tonic: page of 500 of 10,000 keys, 8 clients", Work::Ordinary(Operation::Page, 8), ["≥ 4", ""]),
     ("tonic: count of 10,000 keys, 8 clients", Work::Ordinary(Operation::Count, 8), ["≥ 10", ""]),
     ("tonic: deliveries, 200 watchers", Work::OrdinaryFanOut { prev_kv: false }, ["≥ 3", ""]),
@@ -153,7 +156,7 @@ pub fn run(options: &Options) -> Result<()> {
     let runtime = Runtime::new().context("start a runtime")?;
     let wire = if options.tls { "TLS everywhere" } else { "no TLS" };
     let head = format!(
-        "Machine: {}. Upstream: {}. Three members each, all members and the clients on this one machine, {wire}, fsync on,\n\
+        "Machine: {}. Upstream: {}. Three members each, all members and the clients on this one machine, {wire}, fsync and history on,\n\
          {} B values, {} rounds of {} s in turns.",
         usage::describe(),
         options.stock().program.version()?,
@@ -166,6 +169,7 @@ pub fn run(options: &Options) -> Result<()> {
     let bench = &mut Bench { options, dir: dir.path(), runtime: &runtime, report: &mut report };
     small_state(bench)?;
     aged::run(bench)?;
+    long_history::run(bench)?;
     if !options.quick {
         many_watchers::run(bench)?;
         growth::run(bench)?;
@@ -233,12 +237,17 @@ fn small_state(bench: &mut Bench) -> Result<()> {
         report.figure("… of it anonymous", "", balsa.anonymous_mib(), etcd.anonymous_mib());
     };
     memory(bench.report, "memory per member with 10,000 keys, MiB", "≤ 1");
+    for group in [balsa, etcd] {
+        // Gets find their keys, whichever rows run.
+        bench.runtime.block_on(load::fill(&group.leader_endpoint(bench.runtime)?, "bench/", load::KEYS))?;
+    }
     let lacks_gzip = bench.options.stock().program.version()?.contains(" 3.4.");
     for (name, work, aims) in lines {
         if lacks_gzip && matches!(work, Work::CompressedPuts { .. }) {
             eprintln!("skipped \"{name}\": etcd 3.4 has no gzip; give a newer one with --stock");
             continue;
         }
+        bench.report.floor_of_next_row(floor_of(bench, balsa, work)?);
         bench.row(name, aims, [balsa, etcd], |group, round| measure(group, work, round, bench.runtime))?;
     }
     memory(bench.report, "memory per member after the small rows, MiB", "");
@@ -246,21 +255,43 @@ fn small_state(bench: &mut Bench) -> Result<()> {
 }
 
 fn measure(group: &Group, work: Work, round: Duration, runtime: &Runtime) -> Result<Sample> {
-    let endpoint = group.leader_endpoint(runtime)?;
-    group.metered(runtime, async {
-        match work {
-            Work::Requests(operation, clients) => load::run(&endpoint, operation, clients, round).await,
-            Work::FanOut { watchers, streams, events } => {
-                fan_out::run(&endpoint, watchers, streams, events).await
-            }
-            Work::KeepAlive { streams } => keep_alive::run(&endpoint, streams, round).await,
-            Work::Ordinary(operation, clients) => {
-                ordinary::requests(&endpoint, operation, clients, round).await
-            }
-            Work::OrdinaryFanOut { prev_kv } => ordinary::fan_out(&endpoint, prev_kv).await,
-            Work::OrdinaryKeepAlive { streams } => ordinary::keep_alive(&endpoint, streams, round).await,
-            Work::CompressedPuts { clients } => ordinary::compressed_puts(&endpoint, clients, round).await,
-            Work::Gateway { limit } => gateway::pages(&endpoint, limit, round).await,
-        }
-    })
+    group.metered(runtime, one_round(&group.leader_endpoint(runtime)?, work, round))
+}
+
+/// Runs the row's rounds against a server that repeats one of Balsa's answers. Rows of several steps have no floor.
+fn floor_of(bench: &Bench, balsa: &Group, work: Work) -> Result<Vec<Sample>> {
+    let (operation, quorum) = match work {
+        Work::Ordinary(Operation::Update, _) => return Ok(Vec::new()),
+        Work::Ordinary(operation @ Operation::Put, _) => (operation, Quorum::Sync),
+        Work::Ordinary(operation @ Operation::SerializableGet, _) => (operation, Quorum::None),
+        Work::Ordinary(operation, _) => (operation, Quorum::RoundTrip),
+        // The answer to a put has only a header, so it decodes as any other.
+        Work::OrdinaryKeepAlive { .. } => (Operation::Put, Quorum::RoundTrip),
+        _ => return Ok(Vec::new()),
+    };
+    let (runtime, Plan { rounds, round }) = (bench.runtime, bench.options.plan());
+    let answer = runtime.block_on(ordinary::first_answer(&balsa.leader_endpoint(runtime)?, operation))?;
+    let (server, endpoint) = floor::start(bench.dir, &answer, quorum, bench.options.tls)?;
+    (0..rounds)
+        .map(|_| {
+            group::metered(
+                || usage::cpu_seconds(server.pid()),
+                runtime,
+                one_round(&endpoint, work, round / 2),
+            )
+        })
+        .collect()
+}
+
+async fn one_round(endpoint: &str, work: Work, round: Duration) -> Result<Sample> {
+    match work {
+        Work::Requests(operation, clients) => load::run(endpoint, operation, clients, round).await,
+        Work::FanOut { watchers, streams, events } => fan_out::run(endpoint, watchers, streams, events).await,
+        Work::KeepAlive { streams } => keep_alive::run(endpoint, streams, round).await,
+        Work::Ordinary(operation, clients) => ordinary::requests(endpoint, operation, clients, round).await,
+        Work::OrdinaryFanOut { prev_kv } => ordinary::fan_out(endpoint, prev_kv).await,
+        Work::OrdinaryKeepAlive { streams } => ordinary::keep_alive(endpoint, streams, round).await,
+        Work::CompressedPuts { clients } => ordinary::compressed_puts(endpoint, clients, round).await,
+        Work::Gateway { limit } => gateway::pages(endpoint, limit, round).await,
+    }
 }

@@ -40,6 +40,13 @@ pub async fn requests(
     requests_of(Client::connect(endpoint, clients).await?, operation, round).await
 }
 
+/// The answer to the first call of an operation.
+pub async fn first_answer(endpoint: &str, operation: Operation) -> Result<bytes::Bytes> {
+    let mut caller = Caller::new(operation, &Arc::default(), Instant::now() + Duration::from_secs(60));
+    let (path, message) = caller.begin().context("begin an operation")?;
+    Client::connect(endpoint, 1).await?[0].call(path, message.into()).await
+}
+
 pub async fn compressed_puts(endpoint: &str, clients: usize, round: Duration) -> Result<Sample> {
     let clients = Client::connect(endpoint, clients).await?.into_iter().map(Client::with_gzip).collect();
     requests_of(clients, Operation::Put, round).await

@@ -64,11 +64,10 @@ fn column(sample: &str) -> usize {
     thread.unwrap_or(THREADS.len() + part.unwrap_or(PARTS.len()))
 }
 
-/// The time that the members could take for each operation at the aim, if processors are all that limits both sides.
+/// The time that the members could take for each operation at the aim.
 fn allowed_us(row: &Row) -> Option<f64> {
     let aim: f64 = row.aim.strip_prefix("≥ ")?.parse().ok()?;
-    let stock = median(&row.theirs, |sample| sample.cpu_us + sample.client_cpu_us);
-    Some(stock / aim - median(&row.ours, |sample| sample.client_cpu_us))
+    Some(median(&row.theirs, |sample| sample.cpu_us) / aim)
 }
 
 fn median(samples: &[Sample], figure: fn(&Sample) -> f64) -> f64 {
