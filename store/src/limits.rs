@@ -108,6 +108,18 @@ pub const LOG_CACHE_BYTES: usize = 8 * 1024 * 1024;
 pub const MAX_APPEND_ENTRIES: u64 = 256;
 pub const MAX_APPEND_BYTES: usize = 4 * 1024 * 1024;
 
+/// During a burst of writes, entries for a member outside the quickest majority are held this long. Its watchers lag by as much.
+pub(crate) const APPEND_HOLD: Duration = Duration::from_millis(10);
+/// The announcement of a commit then waits this long for the next entry.
+pub(crate) const COMMIT_HOLD: Duration = Duration::from_millis(2);
+/// A burst begins after this many appends without a gap of `APPEND_HOLD`.
+pub(crate) const APPEND_BURST: u64 = 8;
+/// A larger append gains nothing from being merged.
+pub(crate) const HELD_APPEND_BYTES: usize = 256 << 10;
+
+/// A round of reads waits this long for the quickest majority, before it asks all members.
+pub(crate) const QUICK_READ_PATIENCE: Duration = Duration::from_millis(10);
+
 /// A member that owes the leader an answer to an append for this long, and gives none meanwhile, is tried anew. The leader's log is
 /// not purged behind an append that is under way, and grows for as long. Far above what a busy disk takes for one.
 pub const APPEND_ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -238,7 +250,7 @@ pub const TLS_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 // A batch takes one more command as long as it is below its own limit.
 const _: () = assert!(MAX_BATCH_BYTES + MAX_REQUEST_BYTES + GRPC_OVERHEAD_BYTES < MAX_RECORD_BYTES);
 const _: () = assert!(MAX_RECORD_BYTES < MAX_PEER_MESSAGE_BYTES);
-const _: () = assert!(MAX_APPEND_BYTES + MAX_RECORD_BYTES <= MAX_PEER_MESSAGE_BYTES);
+const _: () = assert!(HELD_APPEND_BYTES + MAX_APPEND_BYTES + MAX_RECORD_BYTES <= MAX_PEER_MESSAGE_BYTES);
 
 /// Revisions whose times may be asked for at once: each is a small read.
 pub const MAX_COMMIT_TIMES: usize = 10_000;
@@ -314,6 +326,8 @@ pub const REPLAY_REVISIONS_PER_ROW: usize = 8;
 pub const VALUE_CACHE_BYTES: usize = 12 << 20;
 /// One list uses the cache for this much, so that a long list does not evict its own beginning.
 pub const VALUE_CACHE_LIST_BYTES: usize = 5 << 20;
+/// From this row on, a list reads a snapshot of the cache. It saves a lock for each row, and may cost the writer a copy of the tables.
+pub(crate) const VALUE_CACHE_SNAPSHOT_ROWS: usize = 1024;
 /// Copying a larger value costs more than finding it.
 pub const VALUE_CACHE_LARGEST_BYTES: usize = 16 << 10;
 

@@ -165,7 +165,8 @@ impl Applier {
                 self.position.membership.clone_from(&position.membership);
             }
         }
-        self.commit(changes)?;
+        let membership = entries.iter().rev().find_map(|(position, _)| position.membership.clone());
+        self.commit(changes, membership)?;
         Ok(replies)
     }
 
@@ -215,7 +216,11 @@ impl Applier {
     }
 
     /// Writes the backend, then publishes to readers, then tells watchers, so a watcher can read every revision that it is sent.
-    fn commit(&mut self, mut changes: Vec<Vec<Changed>>) -> Result<(), FatalError> {
+    fn commit(
+        &mut self,
+        mut changes: Vec<Vec<Changed>>,
+        new_membership: Option<Bytes>,
+    ) -> Result<(), FatalError> {
         let position = &self.position;
         let log_index = position.log_index;
         failpoint::pass(Point::ApplyBeforeWrite);
@@ -223,7 +228,7 @@ impl Applier {
         let version = self
             .core
             .writer
-            .commit(|batch| put_position(batch, position))
+            .commit(|batch| put_position(batch, position, new_membership))
             .map_err(|source| FatalError::Commit { log_index, source })?;
         self.mvcc.counts().commit_seconds.observe(began.elapsed().as_secs_f64());
         failpoint::pass(Point::ApplyAfterWrite);
@@ -326,13 +331,13 @@ impl Syncer {
     }
 }
 
-fn put_position(batch: &mut WriteBatch, position: &Position) {
+fn put_position(batch: &mut WriteBatch, position: &Position, new_membership: Option<Bytes>) {
     batch.put(Column::Meta, APPLIED_INDEX, codec::i64_value(position.log_index as i64));
     if let Some(log_id) = &position.log_id {
         batch.put(Column::Meta, APPLIED_LOG_ID, log_id.clone());
     }
-    if let Some(membership) = &position.membership {
-        batch.put(Column::Meta, MEMBERSHIP, membership.clone());
+    if let Some(membership) = new_membership {
+        batch.put(Column::Meta, MEMBERSHIP, membership);
     }
 }
 

@@ -8,6 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use parking_lot::Mutex;
+
+use super::types::{LogId, Vote};
 use crate::host::watch;
 
 /// Says when an append was sent: in which term, and after the start of which round.
@@ -19,14 +22,18 @@ pub struct Sent {
 
 /// The newest append that each member has answered without naming a newer leader.
 #[derive(Debug, Default)]
-pub struct Answered(BTreeMap<u64, Sent>);
+pub struct Answered {
+    newest: BTreeMap<u64, Sent>,
+    /// The members that have answered the latest round, the quickest first.
+    pub quickest: Vec<u64>,
+}
 
 impl Answered {
     /// Whether a majority of each set of voters has answered an append of the same term, sent in that round or a later one.
     /// There are two sets while the voters change.
     pub fn confirms(&self, since: Sent, leader: u64, voter_sets: &[BTreeSet<u64>]) -> bool {
         let is_fresh = |sent: &Sent| sent.term == since.term && sent.round >= since.round;
-        let vouches = |id: &&u64| **id == leader || self.0.get(id).is_some_and(is_fresh);
+        let vouches = |id: &&u64| **id == leader || self.newest.get(id).is_some_and(is_fresh);
         voter_sets.iter().all(|voters| voters.iter().filter(vouches).count() > voters.len() / 2)
     }
 }
@@ -35,12 +42,19 @@ impl Answered {
 #[derive(Clone)]
 pub struct Confirmations {
     round: Arc<AtomicU64>,
+    revealed: Arc<AtomicU64>,
+    vote: Arc<Mutex<Option<Vote>>>,
     answered: watch::Sender<Answered>,
 }
 
 impl Default for Confirmations {
     fn default() -> Self {
-        Confirmations { round: Arc::default(), answered: watch::Sender::new(Answered::default()) }
+        Confirmations {
+            round: Arc::default(),
+            revealed: Arc::default(),
+            vote: Arc::default(),
+            answered: watch::Sender::new(Answered::default()),
+        }
     }
 }
 
@@ -55,10 +69,37 @@ impl Confirmations {
         Sent { term, round: self.round.load(Ordering::SeqCst) }
     }
 
+    /// Call this before a commit is applied here or announced to another member.
+    pub fn note_commit(&self, commit: Option<LogId>) {
+        self.revealed.fetch_max(commit.map_or(0, |commit| commit.index), Ordering::SeqCst);
+    }
+
+    /// No client can have seen a later entry that this member committed.
+    pub fn revealed_index(&self) -> u64 {
+        self.revealed.load(Ordering::SeqCst)
+    }
+
+    /// Call this before the vote takes effect.
+    pub fn note_vote(&self, vote: Vote) {
+        *self.vote.lock() = Some(vote);
+    }
+
+    /// This member has accepted no later candidate or leader.
+    pub fn own_vote(&self) -> Option<Vote> {
+        *self.vote.lock()
+    }
+
     pub fn note_answer(&self, member: u64, sent: Sent) {
-        self.answered.send_if_modified(|Answered(newest)| {
+        self.answered.send_if_modified(|Answered { newest, quickest }| {
             let is_newer = newest.get(&member).is_none_or(|newest| *newest < sent);
             if is_newer {
+                let latest = newest.values().max().copied();
+                if Some(sent) > latest {
+                    quickest.clear();
+                }
+                if Some(sent) >= latest {
+                    quickest.push(member);
+                }
                 newest.insert(member, sent);
             }
             is_newer

@@ -20,6 +20,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::codec::{self, DecodeError};
+use super::confirmations::Confirmations;
 use super::log_cache::LogCache;
 use super::log_writer::{self, Job};
 use super::stored::Seed;
@@ -72,6 +73,9 @@ pub struct LogStore {
     shared: Arc<Shared>,
     jobs: mpsc::Sender<Job>,
     committed: Option<LogId>,
+    /// A commit index that the writer has not got yet. It goes with the next job, so that it wakes no thread.
+    unsent: Option<LogId>,
+    confirmations: Confirmations,
     /// Completes when the syncs made on opening have finished. The mutex is never locked; it only makes the field `Sync`.
     opening: Mutex<Option<BoxFuture<'static, io::Result<()>>>>,
 }
@@ -106,7 +110,14 @@ impl LogStore {
         let (jobs, receiver) = mpsc::channel(LOG_WRITER_QUEUE);
         let writer = shared.clone();
         host::spawn_thread("raft-log", log_writer::run(writer, wal, receiver)).map_err(OpenError::Thread)?;
-        Ok(LogStore { shared, jobs, committed: meta.committed, opening })
+        Ok(LogStore {
+            shared,
+            jobs,
+            committed: meta.committed,
+            unsent: None,
+            confirmations: Confirmations::default(),
+            opening,
+        })
     }
 
     /// True when nothing was ever written: the member joins or forms a cluster for the first time.
@@ -120,6 +131,10 @@ impl LogStore {
         self.shared.max_cache_bytes.store(bytes, Ordering::Relaxed);
     }
 
+    pub(super) fn note_votes_in(&mut self, confirmations: Confirmations) {
+        self.confirmations = confirmations;
+    }
+
     pub fn write_clock(&self) -> WriteClock {
         self.shared.clock.clone()
     }
@@ -129,14 +144,29 @@ impl LogStore {
         self.shared.index.clone()
     }
 
-    async fn submit(&self, job: Job) -> io::Result<()> {
-        self.jobs.send(job).await.map_err(|_| io::Error::other("the thread that writes the raft log is gone"))
+    async fn submit(&mut self, job: Job) -> io::Result<()> {
+        for job in self.unsent.take().map(Job::SaveCommitted).into_iter().chain([job]) {
+            self.jobs
+                .send(job)
+                .await
+                .map_err(|_| io::Error::other("the thread that writes the raft log is gone"))?;
+        }
+        Ok(())
     }
 
-    async fn submit_and_wait(&self, job: impl FnOnce(log_writer::Done) -> Job) -> io::Result<()> {
+    async fn submit_and_wait(&mut self, job: impl FnOnce(log_writer::Done) -> Job) -> io::Result<()> {
         let (done, result) = oneshot::channel();
         self.submit(job(done)).await?;
         result.await.map_err(|_| io::Error::other("the thread that writes the raft log is gone"))?
+    }
+}
+
+impl Drop for LogStore {
+    fn drop(&mut self) {
+        if let Some(committed) = self.unsent {
+            // If the queue is full, the next start learns the commit index from the leader, as after a crash.
+            drop(self.jobs.try_send(Job::SaveCommitted(committed)));
+        }
     }
 }
 
@@ -159,6 +189,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         let vote = *vote;
+        self.confirmations.note_vote(vote);
         self.submit_and_wait(|done| Job::SaveVote { vote, done }).await?;
         *self.shared.vote.write() = Some(vote);
         Ok(())
@@ -166,10 +197,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         self.committed = committed;
-        match committed {
-            Some(log_id) => self.submit(Job::SaveCommitted(log_id)).await,
-            None => Ok(()),
-        }
+        self.unsent = committed;
+        Ok(())
     }
 
     async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
@@ -262,7 +291,7 @@ fn cut(mut entries: Vec<Entry>, max_bytes: usize) -> Vec<Entry> {
     entries
 }
 
-fn payload_bytes(entry: &Entry) -> usize {
+pub(super) fn payload_bytes(entry: &Entry) -> usize {
     match &entry.payload {
         Payload::Normal(batch) => batch.bytes.len(),
         Payload::Blank | Payload::Membership(_) => 0,

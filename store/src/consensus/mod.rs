@@ -12,6 +12,7 @@
 
 pub mod addresses;
 pub mod apply_thread;
+mod coalesce;
 pub mod codec;
 mod confirmations;
 pub mod hand_over;
@@ -27,6 +28,7 @@ pub mod peer_service;
 pub mod peer_traffic;
 pub mod peers;
 pub mod proposer;
+mod quick_read;
 pub mod raft;
 pub mod raft_thread;
 pub mod read_index;

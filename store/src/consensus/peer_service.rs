@@ -73,6 +73,13 @@ impl PeerService {
         Ok(Response::new(pb::InstallSnapshotResponse { vote: Some(wire::vote_to(&response.vote)) }))
     }
 
+    /// The caller waits until it has applied `index`, so its appends must not be held.
+    fn hurry(&self, caller: Option<u64>, index: u64) {
+        if let Some(caller) = caller {
+            self.consensus.inner.routes.peers.followers().note_awaited(caller, index);
+        }
+    }
+
     fn must_lead(&self) -> Result<(), Status> {
         if self.consensus.leadership().is_leader { Ok(()) } else { Err(Error::NotLeader.into()) }
     }
@@ -136,6 +143,7 @@ impl Peer for PeerService {
         request: Request<pb::ProposeRequest>,
     ) -> Result<Response<pb::ProposeResponse>, Status> {
         self.must_lead()?;
+        let caller = peer_traffic::caller(request.metadata().as_ref());
         let batch = request.into_inner().batch.unwrap_or_default();
         let mut waiting = Vec::with_capacity(batch.commands.len());
         for command in batch.commands {
@@ -147,15 +155,17 @@ impl Peer for PeerService {
         }
         // The replies came after their entry was applied here, so this is its index or a later one.
         let applied_index = *self.consensus.watch_applied().borrow();
+        self.hurry(caller, applied_index);
         Ok(Response::new(reply_wire::replies_to(replies, applied_index, MAX_FORWARDED_REPLY_BYTES)))
     }
 
     async fn read_index(
         &self,
-        _: Request<pb::ReadIndexRequest>,
+        request: Request<pb::ReadIndexRequest>,
     ) -> Result<Response<pb::ReadIndexResponse>, Status> {
         self.must_lead()?;
         let index = read_index::confirmed_index(&self.raft, &self.consensus.inner.routes).await?;
+        self.hurry(peer_traffic::caller(request.metadata().as_ref()), index);
         Ok(Response::new(pb::ReadIndexResponse { index }))
     }
 

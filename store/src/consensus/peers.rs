@@ -25,6 +25,7 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 
 use super::addresses::Addresses;
+use super::coalesce::Followers;
 use super::confirmations::Confirmations;
 use super::peer_traffic::Outbound;
 use super::tunnel::Tunnels;
@@ -82,6 +83,7 @@ struct Inner {
     channels: Mutex<BTreeMap<(Lane, String), PeerChannel>>,
     metrics: PeerMetrics,
     confirmations: Confirmations,
+    followers: Arc<Followers>,
     tunnels: Tunnels,
 }
 
@@ -103,6 +105,7 @@ impl Peers {
         let channels = Mutex::default();
         let addresses = Addresses::new(table.clone());
         let confirmations = Confirmations::default();
+        let followers = Arc::new(Followers::new(table.clone()));
         let inner = Inner {
             cluster_id,
             own_id,
@@ -113,6 +116,7 @@ impl Peers {
             channels,
             metrics,
             confirmations,
+            followers,
             tunnels: Tunnels::default(),
         };
         Peers { inner: Arc::new(inner), own_url: None }
@@ -158,6 +162,10 @@ impl Peers {
 
     pub(super) fn confirmations(&self) -> &Confirmations {
         &self.inner.confirmations
+    }
+
+    pub(super) fn followers(&self) -> &Arc<Followers> {
+        &self.inner.followers
     }
 
     pub(super) fn tunnels(&self) -> &Tunnels {

@@ -14,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::confirmations::{Confirmations, Sent};
 use super::peers::Lane;
+use super::quick_read::QuickReads;
 use super::raft::Raft;
 use super::types::LogId;
 use super::{Leadership, Routes, until_another_leads};
@@ -35,6 +36,7 @@ pub struct ReadRounds {
 
 impl ReadRounds {
     pub async fn run(mut self, shutdown: CancellationToken) {
+        let mut quick = QuickReads::default();
         while let Some(Some(first)) = shutdown.run_until_cancelled(self.inbox.recv()).await {
             // Yielding lets requests that arrived in the same socket read join this round.
             tokio::task::yield_now().await;
@@ -42,7 +44,7 @@ impl ReadRounds {
             while let Ok(reader) = self.inbox.try_recv() {
                 readers.push(reader);
             }
-            let result = match shutdown.run_until_cancelled(self.round(&readers)).await {
+            let result = match shutdown.run_until_cancelled(self.round(&readers, &mut quick)).await {
                 Some(result) => result,
                 None => Err(Error::Stopped),
             };
@@ -54,12 +56,12 @@ impl ReadRounds {
     }
 
     /// Retries until it succeeds or all readers have given up.
-    async fn round(&mut self, readers: &[Reader]) -> Result<u64, Error> {
+    async fn round(&mut self, readers: &[Reader], quick: &mut QuickReads) -> Result<u64, Error> {
         let timeout = self.timeout;
         let attempts = async {
             while readers.iter().any(|reader| !reader.is_closed()) {
                 let leadership = self.leadership.borrow_and_update().clone();
-                match self.attempt(&leadership).await {
+                match self.attempt(&leadership, quick).await {
                     Ok(index) => return Ok(index),
                     Err(Error::Stopped) => return Err(Error::Stopped),
                     // A read is safe to retry after any error.
@@ -71,12 +73,22 @@ impl ReadRounds {
         tokio::time::timeout(timeout, attempts).await.unwrap_or(Err(Error::Timeout))
     }
 
-    async fn attempt(&self, leadership: &Leadership) -> Result<u64, Error> {
+    async fn attempt(&self, leadership: &Leadership, quick: &mut QuickReads) -> Result<u64, Error> {
         match leadership {
-            Leadership { is_leader: true, .. } => confirmed_index(&self.raft, &self.routes).await,
+            Leadership { is_leader: true, .. } => self.confirm(quick).await,
             Leadership { leader: Some(leader), .. } => self.ask(*leader).await,
             Leadership { leader: None, .. } => Err(Error::NoLeader),
         }
+    }
+
+    async fn confirm(&self, quick: &mut QuickReads) -> Result<u64, Error> {
+        if let Some(index) = quick.confirm(&self.raft, &self.routes).await {
+            return Ok(index);
+        }
+        let began = tokio::time::Instant::now();
+        let index = confirmed_index(&self.raft, &self.routes).await?;
+        quick.choose_members(&self.routes, began.elapsed());
+        Ok(index)
     }
 
     async fn ask(&self, leader: u64) -> Result<u64, Error> {

@@ -145,10 +145,12 @@ pub async fn start(
 
     let state = apply_thread::applied_state(&applier).map_err(StartError::AppliedPosition)?;
     check_whole(&mut log, state.last_applied).await?;
+    log.note_votes_in(peers.confirmations().clone());
     let writing = log.write_clock();
     let (applied_sender, applied) = watch::channel(state.last_applied.map_or(0, |log_id| log_id.index));
     let apply = apply_thread::spawn(applier, applied_sender).map_err(StartError::Thread)?;
     let state_machine = StateMachine::new(apply, state, snapshots.clone())
+        .noting_commits(peers.confirmations().clone())
         .telling_slow(settings.slow_apply, metrics.slow_apply.clone());
 
     let transfers = Transfers::default();

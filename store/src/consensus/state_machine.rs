@@ -11,6 +11,7 @@ use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{OptionalSend, RaftSnapshotBuilder, Snapshot};
 
 use super::apply_thread::{AppliedState, ApplyHandle, Committed};
+use super::confirmations::Confirmations;
 use super::snapshot::{SnapshotFiles, SnapshotRoot};
 use super::types::{LogId, Payload, SnapshotMeta, StoredMembership, TypeConfig};
 use crate::limits::MAX_APPLY_ENTRIES;
@@ -27,6 +28,7 @@ pub struct StateMachine {
     built: bool,
     /// An apply that takes longer than this is logged and counted.
     slow: Option<(Duration, Counter)>,
+    confirmations: Confirmations,
 }
 
 /// Records the applied position. The files are made later, on demand.
@@ -38,12 +40,24 @@ pub struct SnapshotBuilder {
 impl StateMachine {
     pub fn new(apply: ApplyHandle, state: AppliedState, snapshots: SnapshotRoot) -> Self {
         let AppliedState { last_applied, membership } = state;
-        StateMachine { apply, snapshots, last_applied, membership, built: false, slow: None }
+        StateMachine {
+            apply,
+            snapshots,
+            last_applied,
+            membership,
+            built: false,
+            slow: None,
+            confirmations: Confirmations::default(),
+        }
     }
 
     pub fn telling_slow(mut self, threshold: Duration, counter: Counter) -> Self {
         self.slow = Some((threshold, counter));
         self
+    }
+
+    pub(super) fn noting_commits(self, confirmations: Confirmations) -> Self {
+        Self { confirmations, ..self }
     }
 
     fn meta(&self) -> SnapshotMeta {
@@ -59,6 +73,7 @@ impl StateMachine {
             }
             Payload::Blank | Payload::Normal(_) => None,
         });
+        self.confirmations.note_commit(Some(last));
         let began = Instant::now();
         self.apply.apply(committed).await?;
         self.tell_slow(began.elapsed());

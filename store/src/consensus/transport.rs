@@ -82,19 +82,19 @@ pub struct Link {
 }
 
 /// A stream for appends that are answered one by one. Reusing it saves the setup of a call for each.
-struct LoneAppends {
+pub(super) struct LoneAppends {
     requests: mpsc::Sender<pb::AppendRequest>,
     answers: Streaming<pb::AppendResponse>,
 }
 
 impl LoneAppends {
-    async fn open(mut client: Client) -> Result<Self, Status> {
+    pub async fn open(mut client: Client) -> Result<Self, Status> {
         let (requests, receiver) = mpsc::channel(1);
         let answers = client.stream_append(ReceiverStream::new(receiver)).await?.into_inner();
         Ok(LoneAppends { requests, answers })
     }
 
-    async fn ask(&mut self, request: pb::AppendRequest) -> Result<pb::AppendResponse, Status> {
+    pub async fn ask(&mut self, request: pb::AppendRequest) -> Result<pb::AppendResponse, Status> {
         let ended = || Status::unavailable("the stream of appends ended");
         self.requests.send(request).await.map_err(|_| ended())?;
         self.answers.message().await?.ok_or_else(ended)
@@ -117,6 +117,7 @@ impl Link {
         request: AppendEntriesRequest<TypeConfig>,
         ttl: Duration,
     ) -> AppendResult {
+        self.peers.confirmations().note_commit(request.leader_commit);
         let sent = self.peers.confirmations().sending(request.vote.leader_id.term);
         let request = wire::append_to(&request);
         let kept = self.lone.take();
@@ -212,7 +213,9 @@ impl RaftNetworkV2<TypeConfig> for Link {
             let (stamps, mut stamped) = mpsc::unbounded_channel();
             let (due, confirmations) = (unanswered.clone(), self.peers.confirmations().clone());
             let requests = futures::stream::iter(std::iter::once(first).chain(second.flatten())).chain(input);
+            let requests = self.peers.followers().clone().coalesce(self.target, requests);
             let call = client.stream_append(requests.map(move |request| {
+                confirmations.note_commit(request.leader_commit);
                 due.sent();
                 // One stamp for each unanswered request, so the stream's window bounds them. The receiver ends with the stream.
                 let _ = stamps.send(confirmations.sending(request.vote.leader_id.term));
@@ -221,6 +224,9 @@ impl RaftNetworkV2<TypeConfig> for Link {
             let answers = self.bounded(RPCTypes::AppendEntries, option.hard_ttl(), call).await?.into_inner();
             let answers = end_overdue(answers, unanswered, APPEND_ANSWER_TIMEOUT).map(append_answer);
             let noted = answers.inspect(move |answer| {
+                if let Ok(Ok(matched)) = answer {
+                    self.peers.followers().note_answer(self.target, *matched);
+                }
                 if let Ok(sent) = stamped.try_recv() {
                     self.note_answer(answer, sent);
                 }

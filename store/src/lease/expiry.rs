@@ -66,21 +66,21 @@ impl Expiry {
     pub fn expired(&mut self, now: Instant, max: usize) -> Vec<i64> {
         let due: Vec<(Instant, i64)> =
             self.queue.iter().take_while(|(look, _)| *look <= now).take(max).copied().collect();
-        for (look, id) in &due {
-            self.queue.remove(&(*look, *id));
+        for (_, id) in &due {
             self.look_at(*id, now + LEASE_REVOKE_RETRY);
         }
         due.into_iter().map(|(_, id)| id).collect()
     }
 
     fn set(&mut self, id: i64, deadline: Instant) {
-        self.remove(id);
         self.deadlines.insert(id, deadline);
         self.look_at(id, deadline);
     }
 
     fn look_at(&mut self, id: i64, look: Instant) {
-        self.looks.insert(id, look);
+        if let Some(earlier) = self.looks.insert(id, look) {
+            self.queue.remove(&(earlier, id));
+        }
         self.queue.insert((look, id));
     }
 }

@@ -114,7 +114,7 @@ fn trace_id(traceparent: &HeaderValue) -> Option<&str> {
 }
 
 fn code(headers: &HeaderMap) -> Option<Code> {
-    Status::from_header_map(headers).map(|status| status.code())
+    headers.get(Status::GRPC_STATUS).map(|code| Code::from_bytes(code.as_bytes()))
 }
 
 struct Incoming {

@@ -149,6 +149,9 @@ fn split_kv_key(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
 }
 
 fn escape_into(user_key: &[u8], out: &mut Vec<u8>) {
+    if !user_key.contains(&0) {
+        return out.extend_from_slice(user_key);
+    }
     for byte in user_key {
         out.push(*byte);
         if *byte == 0 {

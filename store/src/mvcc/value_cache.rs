@@ -6,6 +6,7 @@
 
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hasher};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -27,7 +28,8 @@ type Generation = HashMap<Revision, Bytes, BuildHasherDefault<Mixer>>;
 
 #[derive(Default)]
 struct Shard {
-    young: Generation,
+    /// A write copies it while a [`Snapshot`] shares it.
+    young: Arc<Generation>,
     young_bytes: usize,
     old: Generation,
 }
@@ -55,9 +57,15 @@ impl ValueCache {
 
     pub fn take(&self, revision: Revision) -> Option<Bytes> {
         let mut shard = self.shard(revision).lock();
-        let Some(value) = shard.young.remove(&revision) else { return shard.old.remove(&revision) };
+        let Some(value) = Arc::make_mut(&mut shard.young).remove(&revision) else {
+            return shard.old.remove(&revision);
+        };
         shard.young_bytes -= weight(&value);
         Some(value)
+    }
+
+    pub fn snapshot(&self) -> Snapshot {
+        Snapshot(self.shards.each_ref().map(|shard| shard.lock().young.clone()))
     }
 
     pub fn clear(&self) {
@@ -65,7 +73,20 @@ impl ValueCache {
     }
 
     fn shard(&self, revision: Revision) -> &Mutex<Shard> {
-        &self.shards[(revision.main as usize + revision.sub as usize) % SHARDS]
+        &self.shards[shard_of(revision)]
+    }
+}
+
+fn shard_of(revision: Revision) -> usize {
+    (revision.main as usize + revision.sub as usize) % SHARDS
+}
+
+/// The young values of one moment, which are read without a lock.
+pub struct Snapshot([Arc<Generation>; SHARDS]);
+
+impl Snapshot {
+    pub fn get(&self, revision: Revision) -> Option<&Bytes> {
+        self.0[shard_of(revision)].get(&revision)
     }
 }
 
@@ -77,11 +98,11 @@ pub fn weight(value: &[u8]) -> usize {
 impl Shard {
     fn insert(&mut self, revision: Revision, value: Bytes) {
         if self.young_bytes + weight(&value) > GENERATION_BYTES {
-            self.old = std::mem::take(&mut self.young);
+            self.old = Arc::unwrap_or_clone(std::mem::take(&mut self.young));
             self.young_bytes = 0;
         }
         self.young_bytes += weight(&value);
-        self.young.insert(revision, value);
+        Arc::make_mut(&mut self.young).insert(revision, value);
     }
 }
 

@@ -10,7 +10,9 @@ use super::codec::{self, Kind, Record};
 use super::read::{Pending, ReadError, Reader, corrupt};
 use super::value_cache::{self, ValueCache};
 use crate::backend::{BackendError, Column, Cursor, View};
-use crate::limits::{POINT_READS_BEFORE_SEEK, STEPS_BEFORE_SEEK, VALUE_CACHE_LIST_BYTES};
+use crate::limits::{
+    POINT_READS_BEFORE_SEEK, STEPS_BEFORE_SEEK, VALUE_CACHE_LIST_BYTES, VALUE_CACHE_SNAPSHOT_ROWS,
+};
 use crate::revision::Revision;
 
 pub struct Values<'a> {
@@ -23,6 +25,8 @@ pub struct Values<'a> {
     point_reads: usize,
     pending: Option<&'a Pending>,
     cache: Option<&'a ValueCache>,
+    snapshot: Option<value_cache::Snapshot>,
+    rows: usize,
     /// The weight of the values so far.
     bytes: usize,
     /// A buffer for the key of a record.
@@ -32,7 +36,18 @@ pub struct Values<'a> {
 impl<'a> Values<'a> {
     pub fn new(reader: &Reader<'a>, view: &'a dyn View) -> Self {
         let (pending, cache) = (reader.pending, reader.cache());
-        Self { view, cursor: None, past: None, point_reads: 0, pending, cache, bytes: 0, at: Vec::new() }
+        Self {
+            view,
+            cursor: None,
+            past: None,
+            point_reads: 0,
+            pending,
+            cache,
+            snapshot: None,
+            rows: 0,
+            bytes: 0,
+            at: Vec::new(),
+        }
     }
 
     /// Calls `read` once with the value that `key` got at `modified`. Keys must ascend from call to call.
@@ -43,6 +58,14 @@ impl<'a> Values<'a> {
         mut read: impl FnMut(&[u8]) -> T,
     ) -> Result<T, ReadError> {
         let cache = self.cache.filter(|_| self.bytes < VALUE_CACHE_LIST_BYTES);
+        self.rows += 1;
+        if self.rows == VALUE_CACHE_SNAPSHOT_ROWS || cache.is_none() {
+            self.snapshot = cache.map(ValueCache::snapshot);
+        }
+        if let Some(value) = self.snapshot.as_ref().and_then(|snapshot| snapshot.get(modified)) {
+            self.bytes += value_cache::weight(value);
+            return Ok(read(value));
+        }
         let mut weighed = |value: &[u8]| (value_cache::weight(value), read(value));
         let (weight, result) = match cache.and_then(|cache| cache.read(modified, |value| weighed(value))) {
             Some(cached) => cached,

@@ -16,13 +16,14 @@ use std::sync::Arc;
 use balsa_base::client_cert::log_failed_handshake;
 use balsa_base::head::Head;
 use balsa_base::listener::{Connections, Limits, retry_accept};
-use futures::TryFutureExt;
+use futures::{FutureExt, TryFutureExt};
 use http::{Request, Response};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::server::graceful::GracefulShutdown;
+use parking_lot::Mutex;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, BufReader};
 use tokio::net::{TcpListener, TcpSocket, UnixListener};
 use tokio_rustls::TlsAcceptor;
@@ -31,6 +32,7 @@ use tonic::body::Body;
 use tower::{Service, ServiceExt};
 
 use super::authority_rewriter::AuthorityRewriter;
+use super::calls::Calls;
 use super::cork::corked;
 use super::credentials::{self, CommonName, Connection};
 use super::tls::{Inbound, check_origin};
@@ -53,7 +55,7 @@ pub struct Listener {
     tls: Option<Inbound>,
     /// The port is listed with both schemes, so the first byte of a connection decides.
     pub(super) is_tls_optional: bool,
-    http: Builder<TokioExecutor>,
+    serving: Serving,
 }
 
 impl Listener {
@@ -68,7 +70,7 @@ impl Listener {
             socket,
             tls: tls.filter(|_| url.tls).cloned(),
             is_tls_optional: false,
-            http: builder(serving),
+            serving: serving.clone(),
         })
     }
 
@@ -78,14 +80,15 @@ impl Listener {
         S: Service<Request<Incoming>, Response = Response<Body>, Error = Infallible> + Clone + Send + 'static,
         S::Future: Send + 'static,
     {
-        let http = Arc::new(self.http);
         let (graceful, cut) = (GracefulShutdown::new(), CancellationToken::new());
         let connections = Connections::new(Limits::MANY_CLIENTS);
         while let Some((stream, origin)) =
             shutdown.run_until_cancelled(retry_accept(|| self.socket.accept())).await
         {
             let (stream, peer) = connections.admit(stream, origin);
-            let (http, service, watcher) = (http.clone(), service.clone(), graceful.watcher());
+            let calls = Calls::default();
+            let (http, service, watcher) =
+                (builder(&self.serving, calls.clone()), Mutex::new(service.clone()), graceful.watcher());
             let (tls, cut) = (self.tls.clone(), cut.clone());
             tokio::spawn(async move {
                 let stream: Box<dyn Duplex> = Box::new(stream);
@@ -104,13 +107,14 @@ impl Listener {
                     peer.identify(&address);
                     credentials::remember(request.extensions_mut(), &known);
                     let head = Head::of(&request);
-                    service.clone().oneshot(request).map_ok(move |response| head.trim(response))
+                    call(&mut *service.lock(), request).map_ok(move |response| head.trim(response))
                 });
                 let (stream, driver) = corked(stream);
                 let connection = http
                     .serve_connection_with_upgrades(TokioIo::new(AuthorityRewriter::new(stream)), service);
-                let served =
-                    cut.run_until_cancelled(driver.run(watcher.watch(connection.into_owned()))).await;
+                let served = cut
+                    .run_until_cancelled(driver.run(calls.run(watcher.watch(connection.into_owned()))))
+                    .await;
                 if let Some(Err(error)) = served.map(|served| served?) {
                     tracing::debug!(%error, "a connection ended with an error");
                 }
@@ -121,6 +125,17 @@ impl Listener {
             tracing::debug!("open requests are cut off");
         }
         cut.cancel();
+    }
+}
+
+/// Clones the service only if it is not ready. A clone of the client port's stack touches dozens of shared counters.
+fn call<R, S: Service<R> + Clone>(
+    service: &mut S,
+    request: R,
+) -> impl Future<Output = Result<S::Response, S::Error>> + use<R, S> {
+    match service.ready().now_or_never() {
+        Some(Ok(ready)) => ready.call(request).left_future(),
+        _ => Box::pin(service.clone().oneshot(request)).right_future(),
     }
 }
 
@@ -269,12 +284,13 @@ fn listen(address: SocketAddr, reuse_port: bool) -> io::Result<TcpListener> {
     socket.listen(ACCEPT_BACKLOG)
 }
 
-fn builder(serving: &Serving) -> Builder<TokioExecutor> {
-    let mut builder = Builder::new(TokioExecutor::new());
+fn builder(serving: &Serving, calls: Calls) -> Builder<Calls> {
+    let mut builder = Builder::new(calls);
     builder.http1().timer(TokioTimer::new());
     builder
         .http2()
         .timer(TokioTimer::new())
+        .auto_date_header(false)
         .max_concurrent_streams(serving.max_concurrent_streams)
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)

@@ -53,12 +53,16 @@ impl LeaseService {
 
     /// A renewal keeps keys alive, so it needs the permission to write them.
     async fn admit_renewal(&self, credentials: &Credentials, id: i64) -> Result<(), Error> {
+        if self.authorizer.is_open() {
+            return Ok(());
+        }
         let lessor = &self.leases.lessor;
         let caller = self.authorizer.admit(credentials, |permit| {
             permit.user()?;
             permit.lease_write(id, lessor)
         });
-        caller.await.map(|_| ())
+        // Boxed, so that the future of each renewal stays small.
+        Box::pin(caller).await.map(|_| ())
     }
 
     /// Tries until the request timeout: asking twice renews twice, which does no harm.
@@ -82,7 +86,7 @@ impl LeaseService {
             return self.leases.keep_alive(id).await;
         }
         let mut client = self.context.consensus.leader_client().ok_or(Error::NoLeader)?;
-        let response = client.lease_keep_alive(LeaseKeepAliveRequest { id }).await;
+        let response = Box::pin(client.lease_keep_alive(LeaseKeepAliveRequest { id })).await;
         response
             .map(Response::into_inner)
             .map_err(|status| Error::from_status(&status).unwrap_or(Error::NoLeader))

@@ -16,6 +16,7 @@ pub mod range_bytes;
 pub mod range_stream;
 pub mod router;
 pub mod snapshot;
+mod unary;
 pub mod watch;
 
 use balsa_wire::archive::archive_server::ArchiveServer;

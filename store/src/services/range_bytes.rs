@@ -1,16 +1,19 @@
 //! Serves `KV.Range` without the generated code. The reply is encoded already, and the generated service would copy it.
 //!
-//! Everything else of the KV service goes on to the generated one.
+//! Puts and transactions skip it too if their message has arrived whole. Everything else of
+//! the KV service goes on to the generated one.
 
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use balsa_wire::etcd::etcdserverpb::RangeRequest;
+use balsa_wire::etcd::etcdserverpb::kv_server::Kv;
 use bytes::{Bytes, BytesMut};
+use futures::FutureExt;
 use futures::future::BoxFuture;
-use http::{HeaderMap, HeaderValue, Request, Response};
-use http_body_util::{BodyExt, Full};
+use http::{Request, Response};
+
 use parking_lot::Mutex;
 use prost::Message;
 use tonic::Status;
@@ -20,10 +23,11 @@ use tonic::server::{Grpc, NamedService, UnaryService};
 use tower::Service;
 
 use super::kv::KvService;
+use super::unary::{self, MESSAGE_HEAD_BYTES, framed};
 
+const PUT_PATH: &str = "/etcdserverpb.KV/Put";
+const TXN_PATH: &str = "/etcdserverpb.KV/Txn";
 const RANGE_PATH: &str = "/etcdserverpb.KV/Range";
-/// The head of a gRPC message says whether it is compressed, and its length.
-const MESSAGE_HEAD_BYTES: usize = 5;
 
 #[derive(Clone)]
 pub struct RangeBytes {
@@ -38,6 +42,23 @@ impl RangeBytes {
         WithRange { ranges: self, inner }
     }
 
+    /// Takes the request if its message has arrived whole. `serve` returns the reply behind room for its head.
+    fn answer_whole<M, F>(
+        &self,
+        request: &mut Request<Body>,
+        serve: impl FnOnce(Arc<KvService>, tonic::Request<M>) -> F + Send + 'static,
+    ) -> Option<BoxFuture<'static, Result<Response<Body>, Infallible>>>
+    where
+        M: Message + Default + 'static,
+        F: Future<Output = Result<BytesMut, Status>> + Send,
+    {
+        let message = unary::take_message(request, self.recv_bytes)?;
+        let (request, kv, send_bytes) = (std::mem::take(request), self.kv.clone(), self.send_bytes);
+        let reply =
+            async move { framed(serve(kv, unary::finish(request, message).await?).await?, send_bytes) };
+        Some(reply.map(|reply| Ok(reply.map_or_else(Status::into_http, unary::respond))).boxed())
+    }
+
     /// The reply becomes the body as it is. tonic would copy it into a buffer of its own, so that it is given an empty one.
     async fn answer(self, request: Request<Body>) -> Response<Body> {
         let mut grpc = Grpc::new(RangeCodec)
@@ -47,17 +68,10 @@ impl RangeBytes {
         let range = Range { kv: self.kv, send_bytes: self.send_bytes, reply: Arc::clone(&reply) };
         let response = grpc.unary(range, request).await;
         match reply.lock().take() {
-            Some(reply) => response.map(|_| whole(reply)),
+            Some(reply) => unary::respond(reply),
             None => response,
         }
     }
-}
-
-/// One message, framed, and the trailers of a call that went well.
-fn whole(message: Bytes) -> Body {
-    let mut trailers = HeaderMap::new();
-    trailers.insert(Status::GRPC_STATUS, HeaderValue::from_static("0"));
-    Body::new(Full::new(message).with_trailers(async move { Some(Ok(trailers)) }))
 }
 
 struct Range {
@@ -79,19 +93,6 @@ impl UnaryService<RangeRequest> for Range {
             Ok(tonic::Response::new(()))
         })
     }
-}
-
-/// Fills in the head, for which there is room in front: not compressed, and how long the message is.
-fn framed(mut reply: BytesMut, limit_bytes: usize) -> Result<Bytes, Status> {
-    let message_bytes = reply.len() - MESSAGE_HEAD_BYTES;
-    let fits = u32::try_from(message_bytes).ok().filter(|_| message_bytes <= limit_bytes);
-    let length = fits.ok_or_else(|| {
-        Status::out_of_range(format!(
-            "the answer has {message_bytes} bytes, and a message may have {limit_bytes}: ask with a limit, or use RangeStream"
-        ))
-    })?;
-    reply[1..MESSAGE_HEAD_BYTES].copy_from_slice(&length.to_be_bytes());
-    Ok(reply.freeze())
 }
 
 /// The KV service with its ranges answered here.
@@ -118,7 +119,22 @@ where
         self.inner.poll_ready(context)
     }
 
-    fn call(&mut self, request: Request<Body>) -> Self::Future {
+    fn call(&mut self, mut request: Request<Body>) -> Self::Future {
+        let direct = match request.uri().path() {
+            RANGE_PATH => self.ranges.answer_whole(&mut request, |kv, range| async move {
+                kv.range_wire(range, MESSAGE_HEAD_BYTES).await
+            }),
+            PUT_PATH => self.ranges.answer_whole(&mut request, |kv, put| async move {
+                Ok(unary::encode(kv.put(put).await?.get_ref()))
+            }),
+            TXN_PATH => self.ranges.answer_whole(&mut request, |kv, txn| async move {
+                Ok(unary::encode(kv.txn(txn).await?.get_ref()))
+            }),
+            _ => None,
+        };
+        if let Some(answer) = direct {
+            return answer;
+        }
         if request.uri().path() == RANGE_PATH {
             let ranges = self.ranges.clone();
             return Box::pin(async move { Ok(ranges.answer(request).await) });

@@ -2,8 +2,8 @@
 //!
 //! The file is built from a view of the state in an unlinked temporary file below the data directory, since its first
 //! pages depend on its last ones, and is then sent in chunks; the last message is the SHA-256 of all chunks. Memory is one
-//! chunk per place in the channel. A client that goes away ends the work at its next step. Half of the time it rests, since
-//! writers wait while readers of the whole state have the processor.
+//! chunk per place in the channel. A client that goes away ends the work at its next step. The spool's syncs leave
+//! the processor and the disk to writers in between.
 
 use std::io::BufWriter;
 use std::time::Instant;
@@ -20,7 +20,7 @@ use tonic::Status;
 use crate::consensus::snapshot::SnapshotRoot;
 use crate::context::{MemberContext, STORAGE_VERSION};
 use crate::error::Error;
-use crate::host::{self, Pace};
+use crate::host;
 use crate::limits::{SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNKS_IN_FLIGHT};
 use crate::snapshot_file::export::Content;
 use crate::snapshot_file::sorted_values::SortedValues;
@@ -83,15 +83,11 @@ fn build(
     let mut file = Spool::new(files.temporary_file().map_err(FileError::Write)?);
     let mut runs = Spool::new(files.temporary_file().map_err(FileError::Write)?);
     let mut outcome: Result<u64, FileError> = Err(FileError::Unwanted);
-    let pace = Pace::begin();
-    let step = || {
-        pace.rest();
-        wanted()
-    };
+
     context.mvcc.version().backend.view(&mut |view| {
         let out = BufWriter::with_capacity(SNAPSHOT_CHUNK_BYTES, &mut file);
-        outcome = SortedValues::of(view, &mut runs, step)
-            .and_then(|values| export::export_with(view, values, out, content, step));
+        outcome = SortedValues::of(view, &mut runs, &wanted)
+            .and_then(|values| export::export_with(view, values, out, content, &wanted));
     })?;
     outcome.map(|total_bytes| (file, total_bytes))
 }
@@ -102,7 +98,6 @@ async fn send(
     shutdown: &CancellationToken,
     chunks: &Chunks,
 ) -> Result<(), FileError> {
-    let pace = Pace::begin();
     let mut hash = Sha256::new();
     let mut remaining_bytes = total_bytes;
     while remaining_bytes > 0 {
@@ -115,9 +110,8 @@ async fn send(
             drop(chunks.send(Err(Error::Stopped.into())).await);
             return Err(FileError::Unwanted);
         }
-        pace.rest();
+
         give(chunks, remaining_bytes, blob.into()).await?;
-        pace.restart();
     }
     give(chunks, 0, hash.finalize().to_vec().into()).await
 }

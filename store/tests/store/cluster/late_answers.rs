@@ -190,3 +190,58 @@ async fn answers_to_appends_from_before_a_read_do_not_confirm_it() {
     drop(announcements);
     stop(leader).await;
 }
+
+/// The clock is paused, so that no round counts as slow.
+#[tokio::test(start_paused = true)]
+async fn a_read_asks_one_of_two_followers_and_fails_if_that_knows_a_newer_leader() {
+    // The clock does not advance by itself while a blocking task runs.
+    let (_running, until_the_end) = oneshot::channel::<()>();
+    tokio::task::spawn_blocking(|| until_the_end.blocking_recv());
+    let dir = tempfile::tempdir().unwrap();
+    let mut config = config(dir.path(), Duration::from_secs(1_000));
+    config.initial_cluster.insert("m2".to_owned(), vec![Url::tcp("m2", 2380)]);
+    let (held, mut appends) = mpsc::unbounded_channel();
+    let follower = Follower { holds: Arc::default(), held, streams: Arc::default() };
+    let leader = leader_of(follower.clone(), &config).await;
+    let confirm = || {
+        let consensus = leader.consensus().clone();
+        tokio::spawn(async move { consensus.confirm_leadership(Duration::from_secs(1)).await })
+    };
+    for _ in 0..10 {
+        confirm().await.unwrap().unwrap();
+    }
+
+    follower.holds.store(true, Ordering::SeqCst);
+    let confirmed = confirm();
+    appends.recv().await.unwrap().accept();
+    confirmed.await.unwrap().unwrap();
+    assert!(appends.is_empty(), "one answer makes a majority");
+
+    let unconfirmed = confirm();
+    // Raft then asks both followers.
+    for _ in 0..3 {
+        appends.recv().await.unwrap().refuse_for_a_newer_leader();
+    }
+    leader.consensus().watch_leadership().wait_for(|leadership| !leadership.is_leader).await.unwrap();
+    tokio::time::advance(leader.consensus().request_timeout() * 2).await;
+    unconfirmed.await.unwrap().unwrap_err();
+    drop(appends);
+    tokio::time::resume();
+    stop(leader).await;
+}
+
+#[tokio::test]
+async fn a_sole_voter_reads_without_its_raft_thread() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut config = config(dir.path(), Duration::from_secs(10));
+    config.initial_cluster.remove("m1");
+    let (ids, raft_thread) = ((config.cluster_id(), config.own_id()), RaftThread::start().unwrap());
+    let member = Member::start(&config, ids, Ground::machine(&config).unwrap(), &raft_thread).await.unwrap();
+    member.consensus().read_barrier().await.unwrap();
+    let ((blocks, blocked), (release, released)) = (oneshot::channel(), std::sync::mpsc::channel::<()>());
+    raft_thread.spawn(async move { blocks.send(()).map(|()| released.recv()) });
+    blocked.await.unwrap();
+    member.consensus().submit_read().unwrap().await.unwrap().unwrap();
+    drop(release);
+    stop(member).await;
+}
