@@ -68,6 +68,6 @@ mod without_store;
 pub use args::Args;
 pub use compat::{cel, custom, error, kinds, protobuf, schema, table, warnings};
 pub use config::Config;
-pub use peers::PeerConfig;
-pub use run::{Error, run, run_with_peers};
-pub use standalone::StandaloneArgs;
+
+pub use run::{Error, run, run_standalone};
+pub use standalone::{Standalone, StandaloneArgs};

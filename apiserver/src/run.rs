@@ -29,13 +29,14 @@ use crate::definitions::Keeper;
 use crate::flowcontrol::{self, FlowControl};
 use crate::outbound::AggregationConfig;
 use crate::outbound::kubelets::{Kubelets, KubeletsError};
-use crate::peers::{PeerConfig, Peers};
+use crate::peers::Peers;
 use crate::pipeline::{Api, SharedApi};
 use crate::registry::{self, Registry};
 use crate::scrape::Metrics;
 use crate::server::front::Front;
 use crate::server::serve::serve;
 use crate::server::tls::{TlsError, server_config_with};
+use crate::standalone::Standalone;
 use crate::storage::{Compactor, ConnectError, Store};
 use crate::trace::Tracer;
 use crate::{history, limits};
@@ -71,34 +72,37 @@ pub fn run(
     ready: oneshot::Sender<()>,
     signal: CancellationToken,
 ) -> BoxFuture<'static, Result<(), Error>> {
-    run_with_peers(config, None, ready, signal)
+    run_standalone(config, Standalone::default(), ready, signal)
 }
 
-/// Like [`run`], and forwards requests for resources that only other API servers have.
+/// Like [`run`], with the settings that only `balsa apiserver` has.
 #[inline(never)]
-pub fn run_with_peers(
+pub fn run_standalone(
     config: Config,
-    peers: Option<PeerConfig>,
+    standalone: Standalone,
     ready: oneshot::Sender<()>,
     signal: CancellationToken,
 ) -> BoxFuture<'static, Result<(), Error>> {
-    Box::pin(run_server(config, peers, ready, signal))
+    Box::pin(run_server(config, standalone, ready, signal))
 }
 
 async fn run_server(
     mut config: Config,
-    peers: Option<PeerConfig>,
+    Standalone { peers, overrides }: Standalone,
     ready: oneshot::Sender<()>,
     signal: CancellationToken,
 ) -> Result<(), Error> {
     let timing = config.timing;
-    let mut store = Store::connect(&config.etcd)?.expiring(timing.event_ttl, timing.lease_reuse());
+    let connect =
+        |etcd: &_| Store::connect(etcd).map(|store| store.expiring(timing.event_ttl, timing.lease_reuse()));
+    let mut store = connect(&config.etcd)?;
     let mut reloader = None;
     if let Some(encryption) = config.encryption.take() {
         let (encryption, reloads) = encryption.start().await;
         (store, reloader) = (store.encrypted(encryption), reloads);
     }
-    let cache = Cache::new(config.kinds.all());
+    let store = store.with_overrides(&overrides, |other| connect(&other.config(&config.etcd)))?;
+    let cache = Cache::with_overrides(config.kinds.all(), &overrides);
     let (serving, port_flags) = (config.serving.clone(), config.port.clone());
     let listener =
         config.port.listen(config.bind).map_err(|source| Error::Listen { address: config.bind, source })?;
@@ -133,7 +137,14 @@ async fn run_server(
     // The cache outlives the accept loop: requests that are still open need it.
     let cache_shutdown = CancellationToken::new();
     let _stops_cache = cache_shutdown.clone().drop_guard();
-    tasks.spawn(store.clone().watch_over(cache_shutdown.clone()));
+    for (store, other) in store.each().skip(1).zip(&overrides) {
+        tasks.spawn(store.clone().follow(
+            other.config(&etcd),
+            etcd_files.again(),
+            None,
+            cache_shutdown.clone(),
+        ));
+    }
     tasks.spawn(store.clone().follow(etcd, etcd_files, etcd_servers, cache_shutdown.clone()));
     if let Some(reloader) = reloader {
         tasks.spawn(reloader.run(shutdown.clone()));
@@ -141,9 +152,12 @@ async fn run_server(
     for backend in audit_backends {
         tasks.spawn(backend.run(cache_shutdown.clone()));
     }
-    tasks.spawn(Reflector::new(cache, store.clone()).run(cache_shutdown.clone()));
-    if !timing.etcd_compaction_interval.is_zero() {
-        tasks.spawn(Compactor::new(store).run(timing.etcd_compaction_interval, shutdown.clone()));
+    for (cache, store) in cache.each().cloned().zip(store.each().cloned()) {
+        tasks.spawn(store.clone().watch_over(cache_shutdown.clone()));
+        tasks.spawn(Reflector::new(cache, store.clone()).run(cache_shutdown.clone()));
+        if !timing.etcd_compaction_interval.is_zero() {
+            tasks.spawn(Compactor::new(store).run(timing.etcd_compaction_interval, shutdown.clone()));
+        }
     }
     tasks.spawn(api.authenticator.clone().follow(files.authn, shutdown.clone()));
     tasks.spawn(api.admission.manifests.clone().follow(shutdown.clone()));

@@ -10,8 +10,17 @@ use crate::config::Config;
 use crate::config_error::{ConfigError, read};
 use crate::egress;
 use crate::peers::PeerConfig;
+use crate::storage::Override;
 
-const FLAGS: [(&str, &str, &str); 4] = [
+/// It may be repeated, and its values add up.
+const OVERRIDES: &str = "etcd-servers-overrides";
+
+const FLAGS: [(&str, &str, &str); 5] = [
+    (
+        OVERRIDES,
+        "LIST",
+        "Other stores for Events and Leases, such as /events#URL;URL,coordination.k8s.io/leases#URL",
+    ),
     (
         "egress-selector-config-file",
         "FILE",
@@ -34,22 +43,30 @@ const FLAGS: [(&str, &str, &str); 4] = [
     ),
 ];
 
+/// The settings that only `balsa apiserver` has.
+#[derive(Default)]
+pub struct Standalone {
+    pub(crate) peers: Option<PeerConfig>,
+    pub(crate) overrides: Vec<Override>,
+}
+
 pub struct StandaloneArgs {
     pub common: Args,
     /// In the order of `FLAGS`.
-    values: [Option<String>; 4],
+    values: [Option<String>; 5],
 }
 
 impl StandaloneArgs {
     /// Also applies the egress configuration, to the whole process.
-    pub fn into_config(self) -> Result<(Config, Option<PeerConfig>), ConfigError> {
-        let [egress, ca, ip, port] = self.values;
+    pub fn into_config(self) -> Result<(Config, Standalone), ConfigError> {
+        let [overrides, egress, ca, ip, port] = self.values;
+        let overrides = Override::parse(&overrides.unwrap_or_default())?;
         if let Some(path) = &egress {
             egress::install(&read(Path::new(path))?).map_err(|why| invalid(path, why))?;
         }
         let config = self.common.into_config()?;
         if ca.is_none() && ip.is_none() && port.is_none() {
-            return Ok((config, None));
+            return Ok((config, Standalone { peers: None, overrides }));
         }
         let mut peers = PeerConfig {
             ip: parse("--peer-advertise-ip", ip, "an IP address")?,
@@ -63,7 +80,7 @@ impl StandaloneArgs {
             };
             peers.trust(&read(Path::new(&path))?, identity).map_err(|why| invalid(&path, why))?;
         }
-        Ok((config, Some(peers)))
+        Ok((config, Standalone { peers: Some(peers), overrides }))
     }
 }
 
@@ -81,9 +98,12 @@ fn parse<T: FromStr>(
 
 impl clap::Args for StandaloneArgs {
     fn augment_args(command: Command) -> Command {
-        FLAGS.into_iter().fold(Args::augment_args(command), |command, (flag, value, help)| {
-            command.mut_arg(flag, |arg| arg.hide(false).num_args(1).value_name(value).help(help))
-        })
+        FLAGS
+            .into_iter()
+            .fold(Args::augment_args(command), |command, (flag, value, help)| {
+                command.mut_arg(flag, |arg| arg.hide(false).num_args(1).value_name(value).help(help))
+            })
+            .mut_arg(OVERRIDES, |arg| arg.action(clap::ArgAction::Append))
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -94,7 +114,12 @@ impl clap::Args for StandaloneArgs {
 impl FromArgMatches for StandaloneArgs {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let mut matches = matches.clone();
-        let values = FLAGS.map(|(flag, ..)| matches.remove_one::<String>(flag).filter(|it| !it.is_empty()));
+        let values = FLAGS.map(|(flag, ..)| {
+            matches
+                .remove_many::<String>(flag)
+                .map(|values| Vec::from_iter(values).join(","))
+                .filter(|it| !it.is_empty())
+        });
         Ok(Self { common: Args::from_arg_matches_mut(&mut matches)?, values })
     }
 

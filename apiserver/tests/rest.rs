@@ -15,6 +15,7 @@ mod kinds;
 mod lagging;
 mod objects;
 mod optional;
+mod overrides;
 mod peers;
 mod proxied;
 mod recorded;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow};
 use balsa_apiserver::pki::Authority;
-use balsa_apiserver::{Config, PeerConfig, run_with_peers};
+use balsa_apiserver::{Config, Standalone, run_standalone};
 use balsa_controllers::ControllersConfig;
 use tokio_util::sync::CancellationToken;
 
@@ -36,14 +36,14 @@ pub fn exit_with_parent() {
 /// Runs the API server with the controllers of `BALSA_CONTROLLERS`.
 pub async fn run_apiserver(
     mut config: Config,
-    peers: Option<PeerConfig>,
+    standalone: Standalone,
     shutdown: CancellationToken,
 ) -> Result<()> {
     let Some(controllers) = requested_controllers(&mut config).context(controllers::VARIABLE)? else {
-        return Ok(run_with_peers(config, peers, crate::systemd::when_ready(), shutdown).await?);
+        return Ok(run_standalone(config, standalone, crate::systemd::when_ready(), shutdown).await?);
     };
     let mut parts = Parts::new(Instant::now())?;
-    parts.start(Part::Apiserver, |ready, stop| run_with_peers(config, peers, ready, stop));
+    parts.start(Part::Apiserver, |ready, stop| run_standalone(config, standalone, ready, stop));
     let serve = async {
         parts.until_ready(Part::Apiserver).await?;
         controllers::start(controllers, &mut parts).await?;

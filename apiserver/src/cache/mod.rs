@@ -44,6 +44,7 @@ use smol_str::SmolStr;
 use tokio::sync::{mpsc, watch};
 
 use crate::limits;
+use crate::storage::Override;
 use joining::Command;
 
 pub use object::CachedObject;
@@ -93,6 +94,8 @@ pub struct Cache {
 }
 
 struct Inner {
+    /// The caches of the stores of `--etcd-servers-overrides`.
+    others: Vec<Cache>,
     /// Only the reflector changes which there are.
     resources: ArcSwap<Resources>,
     /// Every event up to this revision has been applied; 0 until the first fill, and while the cache is filled anew from a
@@ -110,8 +113,23 @@ struct Inner {
 impl Cache {
     /// An empty cache for every stored kind; a [`Reflector`] fills it.
     pub fn new(kinds: &[Arc<Kind>]) -> Cache {
+        Cache::with_overrides(kinds, &[])
+    }
+
+    /// [Each](Self::each) cache needs a reflector of its own.
+    pub(crate) fn with_overrides(kinds: &[Arc<Kind>], overrides: &[Override]) -> Cache {
+        let mut kinds = kinds.to_vec();
+        let others = overrides
+            .iter()
+            .map(|other| {
+                let moved = kinds.extract_if(.., |kind| {
+                    kind.prefix().is_some_and(|prefix| other.prefixes.contains(&prefix))
+                });
+                Cache::new(&Vec::from_iter(moved))
+            })
+            .collect();
         let mut resources = Resources::new();
-        for kind in kinds {
+        for kind in &kinds {
             let Some(prefix) = kind.prefix() else { continue };
             // Versions that share a prefix are cached in the stored one, which need not be served.
             let hub = kind
@@ -125,6 +143,7 @@ impl Cache {
         let progress_wanted = Arc::new(tokio::sync::Notify::new());
         Cache {
             inner: Arc::new(Inner {
+                others,
                 resources: ArcSwap::from_pointee(resources),
                 revision,
                 progress_wanted,
@@ -150,14 +169,24 @@ impl Cache {
         cache
     }
 
+    /// The caches in the order of [`crate::storage::Store::each`].
+    pub(crate) fn each(&self) -> impl Iterator<Item = &Cache> {
+        std::iter::once(self).chain(&self.inner.others)
+    }
+
+    /// The cache whose revisions are those of the kind.
+    pub(crate) fn of(&self, kind: &Kind) -> &Cache {
+        self.inner.others.iter().find(|other| other.resource(kind).is_some()).unwrap_or(self)
+    }
+
     /// None for kinds that are not stored.
     pub fn resource(&self, kind: &Kind) -> Option<Arc<ResourceCache>> {
-        self.resources().get(kind.prefix()?).cloned()
+        self.of(kind).resources().get(kind.prefix()?).cloned()
     }
 
     /// Of every kind that is stored.
     pub fn all(&self) -> Vec<Arc<ResourceCache>> {
-        self.resources().values().cloned().collect()
+        self.each().flat_map(|cache| Vec::from_iter(cache.resources().values().cloned())).collect()
     }
 
     fn resources(&self) -> arc_swap::Guard<Arc<Resources>> {

@@ -60,11 +60,7 @@ const REFUSALS: &[Refusal] = &[
     ),
     no("etcd-count-metric-poll-period", &["1m", "1m0s"], COUNTS),
     no("etcd-db-metric-poll-interval", &["30s"], COUNTS),
-    no(
-        "etcd-servers-overrides",
-        &[""],
-        "all resources must be stored in one etcd cluster; set it with --etcd-servers",
-    ),
+    no("etcd-servers-overrides", &[""], STANDALONE),
     no(
         "goaway-chance",
         &["0", "0.0"],

@@ -71,7 +71,13 @@ pub(super) async fn patch(api: &Api, body: &[u8]) -> Result<PolicyStatus, ApiErr
         let path = if name == OTHERS {
             String::new()
         } else {
-            format!("{}/", stored_kind(api, name)?.prefix().unwrap_or_default())
+            let kind = stored_kind(api, name)?;
+            if api.store.is_overridden(&kind) && !matches!(keep, Keep::Nothing) {
+                return Err(ApiError::bad_request(format!(
+                    "history covers only the main store, and --etcd-servers-overrides keeps {name} in another"
+                )));
+            }
+            format!("{}/", kind.prefix().unwrap_or_default())
         };
         let keep = match keep {
             Keep::Versions => pb::Keep::Versions,

@@ -61,9 +61,12 @@ async fn ready_checks(api: &Api) -> Vec<Check> {
     let mut checks = vec![
         Check { name: "etcd", passes: etcd },
         Check { name: "etcd-readiness", passes: ready },
-        Check { name: "informer-sync", passes: api.cache.is_filled() },
+        Check { name: "informer-sync", passes: api.cache.each().all(|cache| cache.is_filled()) },
         // An object that cannot be read makes lists of its kind fail; the log names it.
-        Check { name: "storage-readable", passes: api.cache.unreadable().is_none() },
+        Check {
+            name: "storage-readable",
+            passes: api.cache.each().all(|cache| cache.unreadable().is_none()),
+        },
         Check { name: "poststarthook/rbac/bootstrap-roles", passes: api.is_bootstrapped() },
     ];
     let plugins = api.store.check_plugins().await;

@@ -175,7 +175,7 @@ impl Stream {
             let is_end = matches!(wake, Wake::End);
             if matches!(wake, Wake::Bookmark) || is_end && self.wants_bookmarks {
                 // Read before the rest of the window, so that everything up to it will have been sent.
-                self.owed_bookmark = Some(self.cache.revision());
+                self.owed_bookmark = Some(self.cache.of(&self.kind).revision());
             }
             let mut out = BytesMut::new();
             self.fill(&mut out).await;

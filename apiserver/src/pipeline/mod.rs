@@ -72,6 +72,15 @@ pub struct Api {
 
 pub type SharedApi = Arc<Api>;
 
+/// Waits until `cache` has everything that `store` has now, and returns that revision.
+pub(crate) async fn catch_up(cache: &Cache, store: &Store, target: &Target) -> Result<u64, ApiError> {
+    let seen = cache.revision();
+    let current =
+        store.current_revision().await.map_err(|error| error.into_api(&target.group_resource(), ""))?;
+    cache.follow(seen, current).await?;
+    Ok(current)
+}
+
 /// What a verb acts on.
 #[derive(Clone)]
 pub struct Target {
@@ -249,13 +258,9 @@ impl Api {
         }
     }
 
-    /// Waits until the cache has everything that the store has now, and returns that revision.
+    /// Waits until the cache has everything that the main store has now, and returns that revision.
     pub(crate) async fn catch_up(&self, target: &Target) -> Result<u64, ApiError> {
-        let seen = self.cache.revision();
-        let current = self.store.current_revision().await;
-        let current = current.map_err(|error| error.into_api(&target.group_resource(), ""))?;
-        self.cache.follow(seen, current).await?;
-        Ok(current)
+        catch_up(&self.cache, &self.store, target).await
     }
 
     /// The escalation check reads the cache, and a client often binds a role right after it has created it.

@@ -25,6 +25,11 @@ impl EtcdFiles {
         Self { followed: FollowedFiles::new(paths.cloned()), ca, pair }
     }
 
+    /// Follows the same files, for another store.
+    pub(crate) fn again(&self) -> Self {
+        Self::new(self.ca.clone(), self.pair.clone())
+    }
+
     pub fn read(&self) -> Result<Option<EtcdTls>, ConfigError> {
         let ca_pem = self.ca.as_deref().map(read).transpose()?.map(String::into_bytes);
         let identity_pem = match &self.pair {

@@ -74,7 +74,7 @@ impl Pair {
         let service = Server::builder().add_service(KvServer::new(healthy.clone()));
         tokio::spawn(service.serve_with_incoming(TcpListenerStream::new(listener)));
         let endpoint = |address| Target::new(&format!("http://{address}"), None).unwrap();
-        let store = Store::of(Members::new(vec![endpoint(first), endpoint(second)], PACE), "registry");
+        let store = Store::on(Members::new(vec![endpoint(first), endpoint(second)], PACE), "registry");
         tokio::spawn(store.clone().watch_over(CancellationToken::new()));
         Pair { store, healthy, second }
     }

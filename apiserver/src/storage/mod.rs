@@ -14,6 +14,7 @@ mod follow;
 mod gets;
 mod lease;
 mod members;
+mod overrides;
 mod overview;
 mod presence;
 mod txn;
@@ -43,6 +44,7 @@ pub use compactor::Compactor;
 pub use connect::{ConnectError, EtcdConfig, EtcdTls};
 pub use error::StoreError;
 pub use follow::EtcdFiles;
+pub(crate) use overrides::Override;
 pub use txn::{Claims, Guard, Renewal};
 pub use watch::Watch;
 
@@ -65,6 +67,10 @@ pub struct Store {
     /// `/registry/`
     prefix: Arc<str>,
     at_rest: AtRest,
+    /// A change of keys wakes only one task, so the main store passes it on to the others through this.
+    relayed_keys: Option<Arc<tokio::sync::Notify>>,
+    /// Other stores, each with the storage prefixes of its resources.
+    others: Arc<[(Vec<&'static str>, Store)]>,
 }
 
 /// A value and the revision it was written at.
@@ -88,10 +94,10 @@ impl Store {
     /// Connects lazily: fails only on addresses or certificates that can never work.
     pub fn connect(config: &EtcdConfig) -> Result<Store, ConnectError> {
         let pace = Pace { interval: limits::ETCD_SIGN_INTERVAL, patience: limits::ETCD_SIGN_PATIENCE };
-        Ok(Store::of(Members::new(connect::endpoints(config)?, pace), &config.prefix))
+        Ok(Store::on(Members::new(connect::endpoints(config)?, pace), &config.prefix))
     }
 
-    fn of(members: Members, prefix: &str) -> Store {
+    fn on(members: Members, prefix: &str) -> Store {
         let members = Arc::new(members);
         let prefix = format!("/{}/", prefix.trim_matches('/')).into();
         Store {
@@ -102,6 +108,8 @@ impl Store {
             members,
             prefix,
             at_rest: AtRest::default(),
+            relayed_keys: None,
+            others: Arc::default(),
         }
     }
 
@@ -141,7 +149,8 @@ impl Store {
 
     /// Linearizable read of one key.
     pub async fn get(&self, key: &str) -> Result<Option<Stored>, StoreError> {
-        let mut found = self.measured(Operation::Get, key.as_bytes(), self.gathered_get(key)).await?;
+        let mut found =
+            self.measured(Operation::Get, key.as_bytes(), self.of_key(key).gathered_get(key)).await?;
         self.at_rest.open(&mut found).await?;
         Ok(found.pop().map(stored))
     }
@@ -151,7 +160,7 @@ impl Store {
         if self.at_rest.is_plain() {
             return Ok(false);
         }
-        self.at_rest.open(&mut self.gathered_get(key).await?).await
+        self.at_rest.open(&mut self.of_key(key).gathered_get(key).await?).await
     }
 
     /// The newest revision of the whole store, linearizable.
@@ -162,19 +171,26 @@ impl Store {
         Ok(response.header.map_or(0, |header| header.revision as u64))
     }
 
-    /// For health checks: that it answers, and soon.
+    /// For health checks: that every store answers, and soon.
     pub async fn check_health(&self) -> Result<(), StoreError> {
         self.check_health_within(limits::ETCD_HEALTH_TIMEOUT).await
     }
 
     pub async fn check_health_within(&self, timeout: Duration) -> Result<(), StoreError> {
-        let answer = tokio::time::timeout(timeout, self.current_revision());
+        let answer = tokio::time::timeout(
+            timeout,
+            futures::future::try_join_all(self.each().map(Store::current_revision)),
+        );
         answer.await.map_err(|_| StoreError::Timeout)?.map(drop)
     }
 
     /// Returns when other keys decrypt values than before.
     pub async fn keys_changed(&self) {
+        if let Some(relayed) = &self.relayed_keys {
+            return relayed.notified().await;
+        }
         self.at_rest.keys_changed().await;
+        self.each().flat_map(|other| &other.relayed_keys).for_each(|relayed| relayed.notify_one());
     }
 
     /// How the plugins are that keep keys of values; None without any.

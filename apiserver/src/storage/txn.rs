@@ -66,12 +66,13 @@ impl Store {
         if !expires {
             return self.guarded(guard, put(guard.key, value, 0), claims).await;
         }
-        let lease = self.leases.for_event().await?;
+        let leases = &self.of_key(guard.key).leases;
+        let lease = leases.for_event().await?;
         match self.guarded(guard, put(guard.key, value.clone(), lease), claims).await {
             // The store may have been restored from a time before the lease.
             Err(StoreError::Other(why)) if why.contains("lease not found") => {
-                self.leases.forget().await;
-                let lease = self.leases.for_event().await?;
+                leases.forget().await;
+                let lease = leases.for_event().await?;
                 self.guarded(guard, put(guard.key, value, lease), claims).await
             }
             other => other,
@@ -104,7 +105,8 @@ impl Store {
             request.compare.push(mod_revision_is(key, *revision));
             request.success.push(op(put(key, self.at_rest.seal(key, value.clone())?, 0)));
         }
-        let mut response = self.measured(operation, guard.key.as_bytes(), self.txn_call(request)).await?;
+        let mut response =
+            self.measured(operation, guard.key.as_bytes(), self.of_key(guard.key).txn_call(request)).await?;
         if response.succeeded {
             return Ok(response.header.map_or(0, |header| header.revision as u64));
         }

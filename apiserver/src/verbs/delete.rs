@@ -40,7 +40,7 @@ pub async fn delete(
     let deleted = run(api, target, writer, options, Admission::Pending).await?;
     // Admission reads namespaces from the cache, and the client's next create must find this one terminating.
     if target.kind.is("", "namespaces")
-        && let Err(error) = api.cache.wait_for(deleted.object.revision).await
+        && let Err(error) = api.cache.of(&target.kind).wait_for(deleted.object.revision).await
     {
         tracing::warn!(namespace = target.name, "the cache has not seen the deletion yet: {error}");
     }

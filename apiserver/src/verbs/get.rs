@@ -21,7 +21,7 @@ pub async fn get(
         return conversion::shown(&api.cache, &target.kind, api.read(target).await?).await;
     };
     let resource = api.cache.resource(&target.kind).ok_or_else(ApiError::method_not_allowed)?;
-    api.cache.wait_for(at_least).await?;
+    api.cache.of(&target.kind).wait_for(at_least).await?;
     let snapshot = resource.snapshot();
     match snapshot.get(&target.namespace, &target.name) {
         Some(object) => conversion::shown(&api.cache, &target.kind, object).await,

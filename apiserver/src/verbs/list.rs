@@ -114,7 +114,7 @@ async fn first_page(
     let (snapshot, revision) = match options.version {
         VersionMatch::MostRecent => newest(api, target, resource, selection).await?,
         VersionMatch::NotOlderThan(revision) => {
-            api.cache.wait_for(revision.max(1)).await?;
+            api.cache.of(&target.kind).wait_for(revision.max(1)).await?;
             present_for(&api.cache, resource, selection)
         }
         VersionMatch::Exact(revision) => {
@@ -142,7 +142,7 @@ async fn newest(
 
 /// The store's newest revision, once the cache holds all up to it.
 pub async fn caught_up(api: &Api, target: &Target) -> Result<u64, ApiError> {
-    api.catch_up(target).await
+    crate::pipeline::catch_up(api.cache.of(&target.kind), api.store.of(&target.kind), target).await
 }
 
 /// A snapshot and the revision at which it is exact. The cache's revision is read first: every event up to it is
@@ -157,7 +157,7 @@ pub(super) fn present_for(
     resource: &ResourceCache,
     selection: &Selection,
 ) -> (Arc<Snapshot>, u64) {
-    let revision = cache.revision();
+    let revision = cache.of(&resource.kind).revision();
     let snapshot = resource.snapshot_about(selection.topic(&resource.kind).as_ref());
     let revision = revision.max(snapshot.last_change);
     (snapshot, revision)
@@ -174,7 +174,8 @@ async fn at_revision(
     let revision = token.revision as u64;
     let after = (!token.start.is_empty()).then_some(token.start.as_str());
     // A compacted revision expires for unchanged resources too, as clients and the conformance suite expect.
-    if api.cache.revision() >= revision && !api.store.is_compacted(revision) {
+    if api.cache.of(&target.kind).revision() >= revision && !api.store.of(&target.kind).is_compacted(revision)
+    {
         let snapshot = resource.snapshot();
         if snapshot.last_change <= revision {
             return page(&snapshot, revision, selection, options.limit, after);
@@ -244,7 +245,7 @@ async fn from_history(
     let mut asked = most.min(FILL_PAGE_KEYS as usize);
     let mut items: Vec<Arc<CachedObject>> = Vec::new();
     loop {
-        let fetched = api.store.range(start, end.clone(), asked as i64, revision).await?;
+        let fetched = api.store.of(&target.kind).range(start, end.clone(), asked as i64, revision).await?;
         for (at, kv) in fetched.kvs.iter().enumerate() {
             items.extend(selected(target, selection, kv)?);
             let rest = fetched.count - (at as u64 + 1);

@@ -138,7 +138,7 @@ async fn open(
     let resource = api.cache.resource(&target.kind).ok_or_else(ApiError::method_not_allowed)?;
     match start {
         Start::After(revision) => {
-            api.cache.wait_for(revision.max(1)).await?;
+            api.cache.of(&target.kind).wait_for(revision.max(1)).await?;
             after(resource, selection, revision)
         }
         Start::Newest => {
@@ -147,7 +147,7 @@ async fn open(
         }
         Start::State { at_least, marks_end } => {
             match at_least {
-                Some(revision) => api.cache.wait_for(revision.max(1)).await?,
+                Some(revision) => api.cache.of(&target.kind).wait_for(revision.max(1)).await?,
                 None => drop(caught_up(api, target).await?),
             }
             from_state(&api.cache, resource, selection, marks_end, place)

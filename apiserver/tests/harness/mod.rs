@@ -12,7 +12,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
 use balsa_apiserver::pki::{CertKey, Pki, PkiOptions};
-use balsa_apiserver::{StandaloneArgs, run_with_peers};
+use balsa_apiserver::{StandaloneArgs, run_standalone};
 use balsa_client::{ClientConfig, Credential};
 use balsa_wire::resources::resources_client::ResourcesClient;
 use bytes::Bytes;
@@ -116,10 +116,10 @@ impl Cluster {
             format!("--secure-port={port}"),
             format!("--cert-dir={}", cert_dir.display()),
         ];
-        let (config, peers) =
+        let (config, standalone) =
             Cli::parse_from(words.iter().chain(flags)).args.into_config().expect("a configuration");
         let (ready, is_ready) = tokio::sync::oneshot::channel();
-        let running = run_with_peers(config, peers, ready, self.shutdown.clone());
+        let running = run_standalone(config, standalone, ready, self.shutdown.clone());
         let server = tokio::spawn(async { running.await.expect("a clean run") });
         is_ready.await.expect("the server becomes ready");
         server

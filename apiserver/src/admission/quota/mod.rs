@@ -11,7 +11,8 @@
 //!                            │ b: waits until the cache has seen 8, finds 5 of 5 pods: exceeded
 //! ```
 //! Nothing relies on the status, which is for people: the resourcequota controller completes it, and gives back what is gone.
-//! Not promised: that a quota holds for writes that began before the cache had seen it.
+//! Not promised: that a quota holds for writes that began before the cache had seen it. Leases in a store of their own cannot share
+//! the transaction, so their quota is exact only among the writes of one API server.
 
 mod devices;
 mod limited;
@@ -71,6 +72,8 @@ pub struct Charge {
     /// To be written in the same transaction.
     pub renewals: Vec<Renewal>,
     lane: Option<(Arc<Lane>, OwnedSemaphorePermit)>,
+    /// The turn of a write to another store, whose revision must not settle the lane.
+    _turn: Option<OwnedSemaphorePermit>,
 }
 
 impl Charge {
@@ -97,7 +100,7 @@ impl Quotas {
             return Ok(());
         }
         // The quota may have been created a moment ago.
-        self.catch_up().await?;
+        catch_up(&self.cache, &self.store).await?;
         config.limited.check(&cluster, write)
     }
 
@@ -113,11 +116,15 @@ impl Quotas {
             .map_err(ApiError::internal)?;
         // A store that was restored from a snapshot may never come to that revision.
         if self.cache.wait_for(lane.settled.load(Ordering::Relaxed)).await.is_err() {
-            self.catch_up().await?;
+            catch_up(&self.cache, &self.store).await?;
+        }
+        let is_elsewhere = self.store.is_overridden(write.kind);
+        if is_elsewhere {
+            catch_up(self.cache.of(write.kind), self.store.of(write.kind)).await?;
         }
         let renewals = match self.plan(&lane, write).await {
             Err(error) if error.code() == 403 => {
-                self.catch_up().await?;
+                catch_up(&self.cache, &self.store).await?;
                 self.plan(&lane, write).await?
             }
             outcome => outcome?,
@@ -125,15 +132,10 @@ impl Quotas {
         if renewals.is_empty() || write.dry_run {
             return Ok(Charge::default());
         }
-        Ok(Charge { renewals, lane: Some((lane, turn)) })
-    }
-
-    /// Returns once the cache is as new as the store.
-    async fn catch_up(&self) -> Result<(), ApiError> {
-        let seen = self.cache.revision();
-        let now =
-            self.store.current_revision().await.map_err(|error| ApiError::internal(error.to_string()))?;
-        self.cache.follow(seen, now).await
+        if is_elsewhere {
+            return Ok(Charge { _turn: Some(turn), ..Charge::default() });
+        }
+        Ok(Charge { renewals, lane: Some((lane, turn)), _turn: None })
     }
 
     async fn plan(&self, lane: &Lane, write: &Write<'_>) -> Result<Vec<Renewal>, ApiError> {
@@ -179,6 +181,13 @@ impl Quotas {
         lanes.insert(namespace.to_owned(), lane.clone());
         lane
     }
+}
+
+/// Returns once the cache is as new as the store.
+async fn catch_up(cache: &Cache, store: &Store) -> Result<(), ApiError> {
+    let seen = cache.revision();
+    let now = store.current_revision().await.map_err(|error| ApiError::internal(error.to_string()))?;
+    cache.follow(seen, now).await
 }
 
 /// New objects do, and of changes only some. Events come and go, and questions are never stored.

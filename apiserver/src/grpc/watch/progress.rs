@@ -63,9 +63,12 @@ impl Progress {
     }
 }
 
-/// The store's revision, once the cache has reached it.
+/// The main store's revision, once each cache has caught up with its store.
 async fn current_revision(api: &Api, selected: &Selected) -> Result<u64, ApiError> {
     let _place = placed(api, selected, Listing::default()).await?;
+    for (cache, store) in api.cache.each().zip(api.store.each()).skip(1) {
+        crate::pipeline::catch_up(cache, store, &selected.target).await?;
+    }
     let revision = api.store.current_revision().await.map_err(ApiError::internal)?;
     api.cache.wait_for(revision).await?;
     Ok(revision)

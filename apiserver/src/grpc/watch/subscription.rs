@@ -27,6 +27,8 @@ use crate::{limits, serving};
 
 pub struct Subscription {
     api: SharedApi,
+    /// The cache of the watched kind, once that is known.
+    cache: crate::cache::Cache,
     call: Call,
     create: pb::WatchCreate,
     form: Form,
@@ -72,6 +74,7 @@ impl Subscription {
             pb::Projection::Full => Form::Whole,
         };
         Subscription {
+            cache: api.cache.clone(),
             api,
             call,
             create,
@@ -90,7 +93,7 @@ impl Subscription {
         match end {
             None | Some(End::Closed) => {}
             Some(End::Compacted) => {
-                let mark = pb::WatchMark { resource_version: self.api.cache.revision() };
+                let mark = pb::WatchMark { resource_version: self.cache.revision() };
                 let _ = self.tell(Told::Compacted(mark)).await;
             }
             Some(End::Failed(error)) if error.code() == 401 => self.out.fail(to_status(&error)),
@@ -124,10 +127,11 @@ impl Subscription {
         }
     }
 
-    async fn open(&self) -> Result<(Arc<Selected>, Watcher), ApiError> {
+    async fn open(&mut self) -> Result<(Arc<Selected>, Watcher), ApiError> {
         let (api, create) = (&self.api, &self.create);
         let selectors = Selectors { field: &create.field_selector, label: &create.label_selector };
         let found = Arc::new(selected(api, &self.call, "watch", create.target.clone(), selectors).await?);
+        self.cache = api.cache.of(&found.target.kind).clone();
         self.progress.grant(found.clone());
         let selection = Selection::parse(&found.target, &create.label_selector, &create.field_selector)?;
         let start = match create.resource_version {
@@ -145,7 +149,7 @@ impl Subscription {
     async fn step(&mut self, kind: &Kind, watcher: &mut Watcher, sent: &Sent) -> Result<(), End> {
         let report = tokio::select! {
             () = watcher.ready() => None,
-            Ok(()) = self.reports.changed() => Some(*self.reports.borrow_and_update()),
+            Ok(()) = self.reports.changed() => { let main = *self.reports.borrow_and_update(); Some(if self.api.store.is_overridden(kind) { self.cache.revision() } else { main }) }
         };
         while self.send_batch(kind, watcher, sent).await? {}
         if let Some(revision) = report {
