@@ -40,6 +40,8 @@ pub struct Connection {
     stream: TlsStream<BufReader<TcpStream>>,
     input: BytesMut,
     output: Vec<u8>,
+    /// The media type that answers are asked in.
+    pub accept: &'static str,
 }
 
 pub struct Answer {
@@ -57,7 +59,12 @@ impl Connection {
         // rustls reads 4 KiB at a time.
         let stream = BufReader::with_capacity(8 * RECORD_BYTES, stream);
         let stream = access.tls.connect(name, stream).await.context("secure the connection")?;
-        Ok(Self { stream, input: BytesMut::with_capacity(1 << 16), output: Vec::new() })
+        Ok(Self {
+            stream,
+            input: BytesMut::with_capacity(1 << 16),
+            output: Vec::new(),
+            accept: "application/json",
+        })
     }
 
     pub async fn ask(&mut self, method: &str, path: &str, content_type: &str, body: &str) -> Result<Answer> {
@@ -115,8 +122,9 @@ impl Connection {
     ) -> Result<(u16, Length)> {
         self.output.clear();
         let head = format!(
-            "{method} {path} HTTP/1.1\r\nhost: localhost\r\naccept: application/json\r\ncontent-type: {content_type}\r\n\
+            "{method} {path} HTTP/1.1\r\nhost: localhost\r\naccept: {}\r\ncontent-type: {content_type}\r\n\
              content-length: {}\r\n\r\n",
+            self.accept,
             body.len()
         );
         self.output.extend_from_slice(head.as_bytes());

@@ -5,14 +5,19 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use serde_json::json;
 
+use crate::connection::Write;
 use crate::connection::{Access, Connection};
 use crate::sample::{self, Sample};
+use crate::{objects, requests};
 
 /// What gets and patches go round.
 const OBJECTS: u64 = 1_000;
 /// What lists and pages see; nothing else touches them.
 const LISTED: u64 = 5_000;
+const PODS: u64 = 200;
+const PODS_PATH: &str = "/api/v1/namespaces/few/pods";
 const PAGE: usize = 500;
 const DATA_BYTES: usize = 1024;
 /// Creates are counted and not timed, so that both servers hold the same objects when their memory is compared. A stock server
@@ -25,7 +30,10 @@ pub enum Operation {
     Create,
     Get,
     Patch,
+    Apply,
+    PodStatus,
     List,
+    ProtobufList,
     Page,
 }
 
@@ -63,7 +71,11 @@ pub async fn fill(access: &Access) -> Result<()> {
         });
         sample::join(workers.collect()).await?;
     }
-    Ok(())
+    Write::create("/api/v1/namespaces/few/serviceaccounts", &json!({"metadata": {"name": "default"}}))
+        .send(&mut connection)
+        .await?;
+    let pod = |number| json!({"metadata": {"name": format!("p{number}")}, "spec": objects::pod_spec()});
+    requests::send_all(access, (0..PODS).map(|number| Write::create(PODS_PATH, &pod(number)))).await
 }
 
 /// One round: `clients` go on for `round`.
@@ -113,13 +125,43 @@ async fn once(connection: &mut Connection, operation: Operation, number: u64) ->
             let patch = format!(r#"{{"data":{{"b":"{number}"}}}}"#);
             connection.ask("PATCH", &one, "application/merge-patch+json", &patch).await?
         }
+        Operation::Apply => {
+            let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": format!("m{}", number % OBJECTS)}, "data": {"c": number.to_string()}});
+            connection
+                .ask(
+                    "PATCH",
+                    &format!("{one}?fieldManager=bench"),
+                    "application/apply-patch+yaml",
+                    &map.to_string(),
+                )
+                .await?
+        }
+        Operation::PodStatus => {
+            let mut status = objects::running((number % PODS) as u32);
+            status["containerStatuses"][0]["containerID"] = format!("containerd://{number:064x}").into();
+            let path = format!("{PODS_PATH}/p{}/status", number % PODS);
+            connection
+                .ask(
+                    "PATCH",
+                    &path,
+                    "application/strategic-merge-patch+json",
+                    &json!({"status": status}).to_string(),
+                )
+                .await?
+        }
+        Operation::ProtobufList => {
+            connection.accept = "application/vnd.kubernetes.protobuf";
+            connection.ask("GET", &maps("listed"), "", "").await?
+        }
         Operation::List => connection.ask("GET", &maps("listed"), "", "").await?,
         Operation::Page => connection.ask("GET", &format!("{}?limit={PAGE}", maps("listed")), "", "").await?,
     };
     let least = match operation {
-        Operation::List => LISTED as usize * DATA_BYTES,
+        Operation::ProtobufList | Operation::List => LISTED as usize * DATA_BYTES,
         Operation::Page => PAGE * DATA_BYTES,
-        Operation::Create | Operation::Get | Operation::Patch => DATA_BYTES,
+        Operation::Create | Operation::Get | Operation::Patch | Operation::Apply | Operation::PodStatus => {
+            DATA_BYTES
+        }
     };
     ensure!(answer.code < 300, "{operation:?} was answered {}", answer.code);
     ensure!(answer.length > least, "the answer to {operation:?} is not whole");

@@ -42,12 +42,15 @@ enum Work {
     Watchers { writers: usize },
 }
 
-const LINES: [(&str, Work, [&str; 2]); 8] = [
+const LINES: [(&str, Work, [&str; 2]); 11] = [
     ("create a ConfigMap of 1 KB, 1 client", Work::Requests(Operation::Create, 1), ["", ""]),
     ("create a ConfigMap of 1 KB, 64 clients", Work::Requests(Operation::Create, 64), ["≥ 6", ""]),
     ("get, 64 clients", Work::Requests(Operation::Get, 64), ["≥ 8", ""]),
     ("merge patch, 64 clients", Work::Requests(Operation::Patch, 64), ["≥ 6", ""]),
+    ("apply, 64 clients", Work::Requests(Operation::Apply, 64), ["≥ 6", ""]),
+    ("patch of a pod's status, 64 clients", Work::Requests(Operation::PodStatus, 64), ["≥ 6", ""]),
     ("list of 5,000 × 1 KB, 8 clients", Work::Requests(Operation::List, 8), ["≥ 12", ""]),
+    ("the same list as protobuf", Work::Requests(Operation::ProtobufList, 8), ["≥ 12", ""]),
     ("page of 500 of them, 8 clients", Work::Requests(Operation::Page, 8), ["≥ 10", ""]),
     ("deliveries, 200 watchers × 500 changes of 1 client", Work::Watchers { writers: 1 }, ["≥ 8", "≤ 0.2"]),
     (
