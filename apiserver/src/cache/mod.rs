@@ -16,6 +16,7 @@ mod by_node;
 pub mod encode;
 mod joining;
 pub mod object;
+mod own_writes;
 mod reflector;
 pub mod resource;
 mod stored;
@@ -182,6 +183,13 @@ impl Cache {
     /// None for kinds that are not stored.
     pub fn resource(&self, kind: &Kind) -> Option<Arc<ResourceCache>> {
         self.of(kind).resources().get(kind.prefix()?).cloned()
+    }
+
+    /// Call this before `object` is written. Custom resources are left out, since their schema may change meanwhile.
+    pub(crate) fn expect(&self, kind: &Kind, object: &CachedObject) {
+        if let Some(resource) = self.resource(kind).filter(|_| kind.custom.is_none()) {
+            resource.own_writes.lock().add(object.clone());
+        }
     }
 
     /// Of every kind that is stored.

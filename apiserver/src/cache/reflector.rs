@@ -356,7 +356,13 @@ pub(super) fn put(
     let key = SmolStr::new(key);
     // A copy: the value is a slice of the whole response, which would live as long as any object of it.
     let value = Bytes::copy_from_slice(&kv.value);
-    match CachedObject::decode(&resource.kind, value, kv.mod_revision as u64) {
+    let own = resource.own_writes.lock().take(&key, &value, kv.mod_revision as u64);
+    let decode = || CachedObject::decode(&resource.kind, value.clone(), kv.mod_revision as u64);
+    debug_assert!(
+        own.is_none() || decode().is_ok_and(|read| read.bytes == value),
+        "other servers would read {value:?} differently"
+    );
+    match own.map_or_else(decode, Ok) {
         Ok(object) => {
             let object = Arc::new(object);
             snapshot.unreadable.remove(&key);

@@ -92,6 +92,7 @@ pub struct Size {
 }
 
 pub struct ResourceCache {
+    pub(super) own_writes: parking_lot::Mutex<super::own_writes::OwnWrites>,
     pub prefix: SmolStr,
     /// The kind whose hooks read stored objects.
     pub kind: Arc<Kind>,
@@ -112,6 +113,7 @@ struct Indexes {
 impl ResourceCache {
     pub fn new(prefix: &str, kind: Arc<Kind>) -> ResourceCache {
         ResourceCache {
+            own_writes: Default::default(),
             prefix: SmolStr::new(prefix),
             kind,
             snapshot: ArcSwap::from_pointee(Snapshot::default()),

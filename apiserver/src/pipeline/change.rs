@@ -315,20 +315,21 @@ impl<'a> Change<'a> {
         }
         let decoded = |revision| {
             CachedObject::with_value(hub, new, bytes.clone(), revision)
-                .map(Arc::new)
                 .map_err(|error| StoreError::Other(error.to_string()))
         };
         if self.writer.dry_run {
-            return decoded(base.revision);
+            return decoded(base.revision).map(Arc::new);
         }
         let guard = Guard { key: &key, revision: base.revision };
         if nothing_left_to_wait_for(new) {
             let revision = api.store.delete(&guard, &api.allocator.release(hub, old)).await?;
-            return decoded(revision);
+            return decoded(revision).map(Arc::new);
         }
         let expires = self.target.kind.traits.ttl_seconds.is_some();
-        let revision = api.store.update(&guard, bytes.clone(), expires, claims).await?;
-        charge.settle(revision);
-        decoded(revision)
+        let mut written = decoded(0)?;
+        api.cache.expect(hub, &written);
+        written.revision = api.store.update(&guard, bytes, expires, claims).await?;
+        charge.settle(written.revision);
+        Ok(Arc::new(written))
     }
 }

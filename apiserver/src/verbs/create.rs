@@ -57,33 +57,34 @@ async fn make_once(
         let message = "resourceVersion should not be set on objects to be created";
         return Err(ApiError::new(500, "", message, None));
     }
-    let object = conversion::stored(&api.cache, &target.kind, object).await?;
+    let mut wanted = conversion::stored(&api.cache, &target.kind, object).await?;
     let hub = target.kind.stored();
     let expires = target.kind.traits.ttl_seconds.is_some();
     let key = target.key(&api.store)?;
     for _ in 0..limits::CLAIM_ATTEMPTS {
-        let mut object = object.clone();
-        let mut claims = api.allocator.allocate(hub, &mut object, None)?;
-        let charge = api.charge(target, writer, &object, None).await?;
+        // Only a Service is changed by its allocation, which a further attempt must not see.
+        let mut service = hub.is("", "services").then(|| wanted.clone());
+        let object = service.as_mut().unwrap_or(&mut wanted);
+        let mut claims = api.allocator.allocate(hub, object, None)?;
+        let charge = api.charge(target, writer, object, None).await?;
         claims.renew.clone_from(&charge.renewals);
-        let bytes = encode::stored(&object);
+        let bytes = encode::stored(object);
         if bytes.len() > limits::STORED_OBJECT_BYTES {
             return Err(ApiError::request_entity_too_large(limits::STORED_OBJECT_BYTES));
         }
+        let mut made = CachedObject::with_value(hub, object, bytes.clone(), 0).map_err(ApiError::internal)?;
         let stored = match writer.dry_run {
             true => dry_run(api, target).await?.map(|()| sent_revision),
-            false => api.store.create(&key, bytes.clone(), expires, &claims).await,
+            false => {
+                api.cache.expect(hub, &made);
+                api.store.create(&key, bytes, expires, &claims).await
+            }
         };
         match stored {
             Ok(revision) => {
                 charge.settle(revision);
-                let made = CachedObject::with_value(hub, &object, bytes, revision);
-                return conversion::shown(
-                    &api.cache,
-                    &target.kind,
-                    Arc::new(made.map_err(ApiError::internal)?),
-                )
-                .await;
+                made.revision = revision;
+                return conversion::shown(&api.cache, &target.kind, Arc::new(made)).await;
             }
             // Someone else was given the same address in the meantime.
             Err(StoreError::ClaimTaken { key }) => api.allocator.taken(&key),
