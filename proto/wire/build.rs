@@ -11,6 +11,7 @@ const ROOTS: &[&str] = &[
     "etcd/v3electionpb/v3election.proto",
     "grpc/health/v1/health.proto",
     "balsa/store/v1/archive.proto",
+    "balsa/store/v1/batch.proto",
     "balsa/store/v1/command.proto",
     "balsa/store/v1/history.proto",
     "balsa/store/v1/peer.proto",

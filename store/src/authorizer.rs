@@ -38,16 +38,25 @@ pub(crate) struct Sender {
 
 impl Sender {
     pub fn of<T>(request: &tonic::Request<T>) -> Result<Self, tonic::Status> {
-        let claimed = request.metadata().get_bin(ORIGIN_METADATA).map(|value| {
-            let bytes = value.to_bytes().ok().filter(|bytes| bytes.len() <= ORIGIN_BYTES);
-            bytes.and_then(|bytes| Origin::decode(bytes).ok()).ok_or_else(|| {
-                tonic::Status::invalid_argument(format!(
-                    "{ORIGIN_METADATA} must be an Origin of at most {ORIGIN_BYTES} bytes"
-                ))
-            })
-        });
-        Ok(Self { credentials: Credentials::of(request), claimed: claimed.transpose()? })
+        let origin = request
+            .metadata()
+            .get_bin(ORIGIN_METADATA)
+            .map(|value| value.to_bytes().map_err(|_| bad_origin()));
+        Self::claiming(Credentials::of(request), origin.transpose()?)
     }
+
+    pub fn claiming(credentials: Credentials, origin: Option<Bytes>) -> Result<Self, tonic::Status> {
+        let decode = |bytes: Bytes| {
+            (bytes.len() <= ORIGIN_BYTES).then(|| Origin::decode(bytes).ok()).flatten().ok_or_else(bad_origin)
+        };
+        Ok(Self { credentials, claimed: origin.map(decode).transpose()? })
+    }
+}
+
+fn bad_origin() -> tonic::Status {
+    tonic::Status::invalid_argument(format!(
+        "{ORIGIN_METADATA} must be an Origin of at most {ORIGIN_BYTES} bytes"
+    ))
 }
 
 impl Authorizer {

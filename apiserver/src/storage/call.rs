@@ -39,7 +39,7 @@ impl Members {
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
-        self.repeated(Repeat::Always, call).await
+        self.repeated(Repeat::Always, |line| call(line.channel.clone())).await
     }
 
     /// A call that must not be made twice.
@@ -47,10 +47,17 @@ impl Members {
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
+        self.once_on(|line| call(line.channel.clone())).await
+    }
+
+    pub(super) async fn once_on<T, F>(&self, call: impl Fn(&Line) -> F) -> Result<T, StoreError>
+    where
+        F: Future<Output = Result<Response<T>, Status>>,
+    {
         self.repeated(Repeat::Unsent, call).await
     }
 
-    async fn repeated<T, F>(&self, repeat: Repeat, call: impl Fn(Channel) -> F) -> Result<T, StoreError>
+    async fn repeated<T, F>(&self, repeat: Repeat, call: impl Fn(&Line) -> F) -> Result<T, StoreError>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
@@ -58,7 +65,7 @@ impl Members {
         loop {
             let line = self.pick();
             let attempt = tokio::select! {
-                answer = Box::pin(call(line.channel.clone())) => Attempt::of(answer),
+                answer = Box::pin(call(&line)) => Attempt::of(answer),
                 () = given_up(repeat, &line) => Attempt::Silent,
                 () = tokio::time::sleep_until(deadline) => return Err(StoreError::Timeout),
             };

@@ -15,6 +15,8 @@ use balsa_wire::etcd::etcdserverpb::watch_request::RequestUnion;
 use balsa_wire::etcd::etcdserverpb::watch_server::{Watch, WatchServer};
 use balsa_wire::etcd::mvccpb::event::EventType;
 use balsa_wire::etcd::mvccpb::{Event, KeyValue};
+use balsa_wire::store::batch_server::{Batch, BatchServer};
+use balsa_wire::store::{TxnResult, TxnsRequest, TxnsResponse};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
@@ -40,12 +42,18 @@ pub(super) fn refuse<T>() -> Reply<T> {
 impl FakeEtcd {
     /// A store on it; each call makes another client.
     pub async fn start() -> impl Fn() -> Store {
+        Self::counting_batches(None).await
+    }
+
+    /// With a list for their sizes, it serves batches as Balsa's store does.
+    pub async fn counting_batches(sizes: Option<Arc<Mutex<Vec<usize>>>>) -> impl Fn() -> Store {
         let fake = FakeEtcd { history: Arc::default(), revision: watch::channel(1).0 };
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("it is bound");
         let server = Server::builder()
             .add_service(KvServer::new(fake.clone()))
             .add_service(MaintenanceServer::new(fake.clone()))
+            .add_optional_service(sizes.map(|sizes| BatchServer::new(Batches(fake.clone(), sizes))))
             .add_service(WatchServer::new(fake));
         tokio::spawn(server.serve_with_incoming(TcpListenerStream::new(listener)));
         let config =
@@ -55,6 +63,21 @@ impl FakeEtcd {
 
     fn header(&self) -> Option<pb::ResponseHeader> {
         Some(pb::ResponseHeader { revision: *self.revision.borrow(), ..Default::default() })
+    }
+}
+
+struct Batches(FakeEtcd, Arc<Mutex<Vec<usize>>>);
+
+#[tonic::async_trait]
+impl Batch for Batches {
+    async fn txns(&self, request: Request<TxnsRequest>) -> Reply<TxnsResponse> {
+        let mut results = Vec::new();
+        for txn in request.into_inner().txns {
+            let response = self.0.txn(Request::new(txn.request.unwrap_or_default())).await?.into_inner();
+            results.push(TxnResult { response: Some(response), ..Default::default() });
+        }
+        self.1.lock().push(results.len());
+        Ok(Response::new(TxnsResponse { results }))
     }
 }
 

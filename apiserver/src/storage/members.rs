@@ -25,6 +25,8 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 
+use super::writes::Writes;
+
 pub(super) struct Members {
     /// Never empty.
     members: watch::Sender<Vec<Arc<Member>>>,
@@ -64,6 +66,7 @@ struct State {
 #[derive(Clone)]
 pub(super) struct Line {
     pub channel: Channel,
+    pub writes: Arc<Writes>,
     member: Weak<Member>,
     doubted: CancellationToken,
     lost: CancellationToken,
@@ -202,7 +205,8 @@ impl Member {
 impl Line {
     fn new(member: Weak<Member>, endpoint: &Target) -> Line {
         let (doubted, lost, retired) = Default::default();
-        Line { channel: endpoint.connect_lazy(), member, doubted, lost, retired }
+        let channel = endpoint.connect_lazy();
+        Line { writes: Writes::new(channel.clone()), channel, member, doubted, lost, retired }
     }
 
     /// The member has left the list, or has a connection with newer certificates.

@@ -20,6 +20,7 @@ mod presence;
 mod txn;
 mod version;
 mod watch;
+mod writes;
 
 #[cfg(test)]
 pub(crate) mod fake;
@@ -247,11 +248,7 @@ impl Store {
     }
 
     async fn txn_call(&self, request: pb::TxnRequest) -> Result<pb::TxnResponse, StoreError> {
-        let call = |channel| {
-            let request = request.clone();
-            async move { kv(channel).txn(with_origin(traced(request))).await }
-        };
-        self.members.once(call).await
+        self.members.once_on(|line| line.writes.clone().txn(&request)).await
     }
 
     async fn put_call(&self, request: pb::PutRequest) -> Result<pb::PutResponse, StoreError> {

@@ -21,7 +21,7 @@ fn named(name: &str) -> Value {
 }
 
 fn version(object: &Value) -> u64 {
-    object["metadata"]["resourceVersion"].as_str().unwrap().parse().unwrap()
+    object["metadata"]["resourceVersion"].as_str().and_then(|text| text.parse().ok()).expect("a number")
 }
 
 async fn advance(cluster: &Cluster, revisions: usize) {

@@ -77,6 +77,9 @@ pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descrip
 /// The gRPC metadata in which a write carries its [`archive::Origin`].
 pub const ORIGIN_METADATA: &str = "balsa-origin-bin";
 
+/// The most transactions in a [`store::TxnsRequest`].
+pub const MAX_BATCHED_TXNS: usize = 64;
+
 /// etcd v3 on the wire.
 pub mod etcd {
     pub use crate::generated::{authpb, etcdserverpb, mvccpb, v3electionpb, v3lockpb};

@@ -40,6 +40,7 @@ const NEEDS: &[(&str, &[(&str, Need)])] = &[
             ("Compact", Need::Root),
         ],
     ),
+    ("balsa.store.v1.Batch", &[("Txns", Need::Keys)]),
     ("etcdserverpb.Watch", &[("Watch", Need::Keys)]),
     (
         "etcdserverpb.Lease",

@@ -63,6 +63,7 @@ const SERVICES: &[(&str, &[&str])] = &[
             "RoleRevokePermission",
         ],
     ),
+    ("balsa.store.v1.Batch", &["Txns"]),
     ("v3lockpb.Lock", &["Lock", "Unlock"]),
     ("v3electionpb.Election", &["Campaign", "Proclaim", "Leader", "Resign"]),
     ("grpc.health.v1.Health", &["Check"]),

@@ -66,6 +66,28 @@ impl KvService {
         self.authorizer.propose_write(sender, op).await
     }
 
+    pub(super) async fn txn_of(&self, sender: &Sender, request: TxnRequest) -> Result<TxnResponse, Status> {
+        check::txn(&request, self.max_txn_ops)?;
+        let mut response = if txn::is_read_only(&request) {
+            if !all_serializable(&request) {
+                self.context.consensus.read_barrier().await?;
+            }
+            let caller = self.authorizer.caller(&sender.credentials).await?;
+            self.authorizer.ask(&caller, |permit| permit.txn(&request, &self.authorizer.lessor))?;
+            let response = self.read(true, move |mvcc| mvcc.txn_read_only(&request)).await?;
+            self.authorizer.unchanged(&caller)?;
+            response
+        } else {
+            let request_bytes = request.encoded_len();
+            match self.propose(sender, Op::Txn(request), request_bytes).await? {
+                Reply::Txn(response) => response,
+                other => mismatch(other),
+            }
+        };
+        self.context.fill(&mut response.header);
+        Ok(response)
+    }
+
     /// The reply as bytes behind `room_bytes`: what the gRPC port serves (see [`super::range_bytes`]).
     pub async fn range_wire(
         &self,
@@ -178,26 +200,7 @@ impl Kv for KvService {
 
     async fn txn(&self, request: Request<TxnRequest>) -> Answer<TxnResponse> {
         let sender = Sender::of(&request)?;
-        let request = request.into_inner();
-        check::txn(&request, self.max_txn_ops)?;
-        let mut response = if txn::is_read_only(&request) {
-            if !all_serializable(&request) {
-                self.context.consensus.read_barrier().await?;
-            }
-            let caller = self.authorizer.caller(&sender.credentials).await?;
-            self.authorizer.ask(&caller, |permit| permit.txn(&request, &self.authorizer.lessor))?;
-            let response = self.read(true, move |mvcc| mvcc.txn_read_only(&request)).await?;
-            self.authorizer.unchanged(&caller)?;
-            response
-        } else {
-            let request_bytes = request.encoded_len();
-            match self.propose(&sender, Op::Txn(request), request_bytes).await? {
-                Reply::Txn(response) => response,
-                other => mismatch(other),
-            }
-        };
-        self.context.fill(&mut response.header);
-        Ok(Response::new(response))
+        self.txn_of(&sender, request.into_inner()).await.map(Response::new)
     }
 
     async fn compact(&self, request: Request<CompactionRequest>) -> Answer<CompactionResponse> {

@@ -2,6 +2,7 @@
 
 mod archive;
 pub mod auth;
+mod batch;
 pub mod cluster;
 pub mod election;
 pub mod health;
@@ -29,6 +30,7 @@ use balsa_wire::etcd::etcdserverpb::watch_server::WatchServer;
 use balsa_wire::etcd::v3electionpb::election_server::ElectionServer;
 use balsa_wire::etcd::v3lockpb::lock_server::LockServer;
 use balsa_wire::health::health_server::HealthServer;
+use balsa_wire::store::batch_server::BatchServer;
 use balsa_wire::store::history_server::HistoryServer;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -83,6 +85,7 @@ pub fn services(shared: &Shared) -> Services {
     let send_bytes = i32::MAX as usize;
     let kv = Arc::new(KvService::new(shared));
     let ranges = RangeBytes { kv: kv.clone(), recv_bytes, send_bytes };
+    let batch = BatchServer::from_arc(kv.clone()).max_encoding_message_size(send_bytes);
     let kv = KvServer::from_arc(kv);
     let watch = WatchServer::new(watch::WatchService::new(shared));
     let lease = LeaseServer::new(lease::LeaseService::new(shared));
@@ -100,6 +103,7 @@ pub fn services(shared: &Shared) -> Services {
     let kv = kv.accept_compressed(Gzip);
     let others = Routes::new(watch.accept_compressed(Gzip))
         .add_service(lease.max_encoding_message_size(send_bytes).accept_compressed(Gzip))
+        .add_service(batch.accept_compressed(Gzip))
         .add_service(cluster.accept_compressed(Gzip))
         .add_service(maintenance.accept_compressed(Gzip))
         .add_service(auth.accept_compressed(Gzip))

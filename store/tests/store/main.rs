@@ -5,6 +5,7 @@
 
 mod archive;
 mod auth;
+mod batch;
 mod cluster;
 mod cluster_storage;
 mod conformance;
