@@ -196,6 +196,8 @@ pub const SESSION_TTL_SECONDS: i64 = 60;
 
 /// Responses of one watch stream between two looks at what the client asks.
 pub const RESPONSES_IN_A_ROW: usize = 32;
+/// Such looks before other tasks get the thread. It is the budget of a task in tokio.
+pub(crate) const WATCH_TURNS_BEFORE_YIELD: u64 = 128;
 
 /// Responses of one stream that observes an election, while they wait for the network.
 pub const STREAM_BUFFER: usize = 128;

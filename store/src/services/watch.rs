@@ -19,7 +19,7 @@ use crate::auth::Permit;
 use crate::authorizer::Authorizer;
 use crate::context::MemberContext;
 use crate::error::Error;
-use crate::limits::{GRPC_OVERHEAD_BYTES, RESPONSES_IN_A_ROW};
+use crate::limits::{GRPC_OVERHEAD_BYTES, RESPONSES_IN_A_ROW, WATCH_TURNS_BEFORE_YIELD};
 use crate::middleware::{need_leader, wording};
 use crate::net::credentials::Credentials;
 use crate::watch::{StreamOptions, WatchHub, WatchStream};
@@ -71,6 +71,7 @@ impl Watch for WatchService {
             lost: Box::pin(lost),
             shutdown: Box::pin(self.shutdown.clone().cancelled_owned()),
             in_a_row: 0,
+            turns: 0,
             ended: false,
         };
         Ok(Response::new(futures::stream::unfold(client, Client::next).boxed()))
@@ -90,6 +91,7 @@ struct Client {
     shutdown: BoxFuture<'static, ()>,
     /// Responses since the last look at the requests.
     in_a_row: usize,
+    turns: u64,
     ended: bool,
 }
 
@@ -131,7 +133,10 @@ impl Client {
         }
         self.in_a_row = 0;
         // Requests without an answer, such as cancels of unknown ids, must not keep the thread from other clients.
-        tokio::task::coop::consume_budget().await;
+        self.turns += 1;
+        if self.turns.is_multiple_of(WATCH_TURNS_BEFORE_YIELD) {
+            tokio::task::yield_now().await;
+        }
         tokio::select! {
             biased;
             request = next_request(&mut self.requests), if self.watchers.takes_requests() => request,
