@@ -268,6 +268,11 @@ pub const STATE_LOG_WRITE_BUFFER_BYTES: usize = 8 << 20;
 /// The write buffer of the small columns. All columns are flushed when one is full, and the position of each batch counts here:
 /// none of them may be full before the large ones are.
 pub const STATE_SMALL_WRITE_BUFFER_BYTES: usize = 8 << 20;
+/// A store with fewer revisions than this in this time is quiet. The leases of a small cluster make a few a second.
+pub(crate) const QUIET_REVISIONS: i64 = 150;
+pub(crate) const QUIET_TIME: Duration = Duration::from_secs(30);
+/// A quiet store empties its buffers and caches at most once for so many revisions.
+pub(crate) const BURST_REVISIONS: i64 = 2000;
 
 /// Changes that a start gathers before it merges them into the index. It holds at most four such batches beside the index.
 pub const LOAD_CHANGES: usize = 1 << 20;

@@ -97,6 +97,11 @@ pub trait Backend: Send + Sync + std::fmt::Debug + 'static {
 
     /// Bytes taken up, and bytes that a full compaction would leave.
     fn size(&self) -> BackendSize;
+
+    /// Empties its write buffers and caches.
+    fn release_memory(&self) -> Result<(), BackendError> {
+        Ok(())
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -35,6 +35,7 @@ const FIRST_GENERATION: u64 = 1;
 
 pub struct RocksBackend {
     db: DB,
+    cache: Cache,
     root: PathBuf,
     generation: u64,
     /// Dropped after the database, whose files they are.
@@ -84,11 +85,11 @@ impl RocksBackend {
         }
         let dir = generation_dir(root, generation);
         // A database that existed once and is gone now was lost, and must not be created again.
-        let db = open_db(&dir, pointer.is_none() && is_vacant(&dir))?;
+        let (db, cache) = open_db(&dir, pointer.is_none() && is_vacant(&dir))?;
         // Only now is it certain that no other process is about to put one of them in force.
         remove_other_generations(root, generation).map_err(failed)?;
         write_pointer(root, generation).map_err(failed)?;
-        Ok(Self { db, root: root.into(), generation, files: Files::of(dir), open })
+        Ok(Self { db, cache, root: root.into(), generation, files: Files::of(dir), open })
     }
 
     /// Opens the generation in force without changing a file, also beside a process that has it open.
@@ -109,7 +110,7 @@ impl RocksBackend {
         // The open file goes on without a name.
         std::fs::remove_dir_all(&notes).map_err(failed)?;
         let db = db?;
-        Ok(Self { db, root: root.into(), generation, files: Files::of(dir), open: None })
+        Ok(Self { db, cache, root: root.into(), generation, files: Files::of(dir), open: None })
     }
 
     fn family(&self, column: Column) -> &ColumnFamily {
@@ -174,13 +175,13 @@ impl Backend for RocksBackend {
         }
         failpoint::pass(Point::InstallBeforeMove);
         std::fs::rename(dir, &target).map_err(failed)?;
-        let db = open_db(&target, false)?;
+        let (db, cache) = open_db(&target, false)?;
         failpoint::pass(Point::InstallBeforePointer);
         write_pointer(&self.root, generation).map_err(failed)?;
         failpoint::pass(Point::InstallAfterPointer);
         self.files.is_superseded.store(true, Ordering::Relaxed);
         let (root, files) = (self.root.clone(), Files::of(target));
-        Ok(Arc::new(RocksBackend { db, root, generation, files, open: self.open.clone() }))
+        Ok(Arc::new(RocksBackend { db, cache, root, generation, files, open: self.open.clone() }))
     }
 
     fn defragment(&self) -> Result<(), BackendError> {
@@ -198,6 +199,14 @@ impl Backend for RocksBackend {
             self.db.compact_range_cf_opt(family, None::<&[u8]>, None::<&[u8]>, &options);
             failpoint::pass(Point::DefragmentAfterColumn);
         }
+        Ok(())
+    }
+
+    fn release_memory(&self) -> Result<(), BackendError> {
+        in_place(|| self.sync())?;
+        let mut cache = self.cache.clone();
+        cache.set_capacity(0);
+        cache.set_capacity(limits::STATE_BLOCK_CACHE_BYTES);
         Ok(())
     }
 
@@ -294,11 +303,12 @@ pub(crate) fn is_vacant(dir: &Path) -> bool {
     }
 }
 
-fn open_db(dir: &Path, create: bool) -> Result<DB, BackendError> {
+fn open_db(dir: &Path, create: bool) -> Result<(DB, Cache), BackendError> {
     let cache = Cache::new_lru_cache(limits::STATE_BLOCK_CACHE_BYTES);
     let families =
         Column::ALL.map(|column| ColumnFamilyDescriptor::new(column.name(), family_options(column, &cache)));
     DB::open_cf_descriptors(&database_options(create), dir, families)
+        .map(|db| (db, cache))
         .map_err(|source| BackendError::Open { path: dir.into(), source: source.into() })
 }
 

@@ -6,4 +6,5 @@ pub mod corruption;
 pub mod defragment;
 pub(crate) mod election_recorder;
 pub mod hash;
+pub(crate) mod quiet;
 pub mod quota;

@@ -143,6 +143,7 @@ impl Member {
             election_timeout: config.election_timeout,
         };
         tracker.spawn(expiry.run(core.clone()));
+        tracker.spawn(crate::maintenance::quiet::run(mvcc.clone(), core.clone()));
         let steward = Steward {
             consensus: consensus.clone(),
             table: mvcc.watch_members(),

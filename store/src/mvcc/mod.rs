@@ -143,6 +143,11 @@ impl Mvcc {
         }
     }
 
+    pub(crate) fn release_memory(&self) -> Result<(), crate::backend::BackendError> {
+        self.shared.values.clear();
+        self.version().backend.release_memory()
+    }
+
     pub fn version(&self) -> Arc<Version> {
         self.shared.current.load_full()
     }
