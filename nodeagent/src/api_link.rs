@@ -247,7 +247,8 @@ pub struct LinkTasks {
 pub fn connect(client: Client, node_name: &str) -> (Link, LinkTasks, mpsc::Receiver<Change>) {
     let (changes, feed) = mpsc::channel(limits::WORKER_INBOX);
     let mine = Scope { field_selector: format!("spec.nodeName={node_name}"), ..Default::default() };
-    let pods = Reflector::<Pod>::new(client.clone(), mine.clone());
+    // A decoded list has room for four containers, and a clone has no spare room.
+    let pods = Reflector::<Pod>::new(client.clone(), mine.clone()).trim(|pod| *pod = pod.clone());
     let mut services = Reflector::digesting(client.clone(), Scope::default(), Packed::service)
         .index("namespace", |service| vec![service.namespace().to_owned()]);
     let link = Link {

@@ -234,7 +234,7 @@ async fn start_link(
         let (_, changes) = mpsc::channel(1);
         return Ok((Arc::new(Offline), changes, Policies::default()));
     };
-    let client = Client::new(client)?;
+    let client = Client::for_node(client)?;
     let network = cni::network_config(config);
     if let Some(proxy) = balsa_network::start(&network, &client, tasks, shutdown).await? {
         config.resources.conntrack.tune().await.map_err(Error::Flag)?;

@@ -135,7 +135,7 @@ impl Service {
             if let Ok((channel, _)) = store.connect().await {
                 while let Ok(list) = store_client::members(&channel).await {
                     self.adopt_members(&mut state, store_client::serving_urls(&list.members), endpoints);
-                    tokio::time::sleep(LOOK_INTERVAL).await;
+                    balsa_base::tick::next(LOOK_INTERVAL).await;
                 }
             }
             tokio::time::sleep(LOOK_INTERVAL).await;

@@ -111,7 +111,7 @@ async fn start_enabled(
     tasks: &TaskTracker,
     shutdown: &CancellationToken,
 ) -> Result<Option<watch::Receiver<Balanced>>, Error> {
-    let own = config.proxy_client.clone().map(Client::new).transpose()?;
+    let own = config.proxy_client.clone().map(Client::for_node).transpose()?;
     let mut feed = Feed::new(own.as_ref().unwrap_or(client));
     let proxy = match config.args.proxy_mode {
         ProxyMode::None => {

@@ -17,7 +17,7 @@ pub async fn client(admin: &Client, config: &ClientConfig, node: &str) -> Result
     let (pem, mut config) = (issue(admin, node, &[]).await?, config.pinned_to(&config.server));
     (config.credential, config.user_agent) =
         (Credential::ClientCert { cert_pem: pem.clone(), key_pem: pem }, USER_AGENT.to_owned());
-    Ok(Client::new(config)?)
+    Ok(Client::for_node(config)?)
 }
 
 /// Returns a certificate and its key in one PEM. With `hosts`, it is for a server.

@@ -48,7 +48,7 @@ pub async fn run(
     let (link, tasks, mut changed_references) = api_link::connect(client, &name);
     let (link, profile, never): (Arc<dyn ApiLink>, _, _) =
         (Arc::new(link), &fleet.simulation.profile, CancellationToken::new);
-    let mut reflector = tasks.into_pods().trim(|pod| pod.metadata.managed_fields = None);
+    let mut reflector = tasks.into_pods();
     let ((statuses, writer), (events, poster), (asks, asked)) =
         (status_writer(link.clone()), recorder(link.clone(), &name), mpsc::channel(1));
     let side = NodeSide {

@@ -18,6 +18,7 @@ pub mod metrics;
 pub mod named_certs;
 pub mod reloading_cert;
 pub mod server_cert;
+pub mod tick;
 pub mod tls_choice;
 pub mod tls_client;
 pub mod unverified;

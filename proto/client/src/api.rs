@@ -69,6 +69,20 @@ impl Client {
         Ok(Self { rest: Some(Arc::new((rest.clone(), WatchLink::new(Arc::new(rest))))), ..client })
     }
 
+    /// A client of which a cluster has thousands. It pings rarely, and is [without managed fields](Self::without_managed_fields).
+    pub fn for_node(mut config: ClientConfig) -> Result<Self, Error> {
+        config.is_node = true;
+        Self::new(config).map(Self::without_managed_fields)
+    }
+
+    /// Skips `metadata.managedFields` when it decodes. An update of such an object leaves those on the server as they are.
+    pub fn without_managed_fields(self) -> Self {
+        Self {
+            rest: self.rest,
+            ..Self::over(Arc::new(crate::lean::Lean(self.transport)), &self.field_manager)
+        }
+    }
+
     /// A client over another transport, such as a fake in tests.
     pub fn over(transport: Arc<dyn Transport>, field_manager: &str) -> Self {
         Self {

@@ -30,6 +30,7 @@ pub struct ClientConfig {
     pub tls_server_name: Option<String>,
     /// The kubeconfig's `insecure-skip-tls-verify`.
     pub(super) skips_verification: bool,
+    pub(super) is_node: bool,
     origin: Option<Arc<Origin>>,
 }
 
@@ -165,6 +166,7 @@ impl ClientConfig {
             user_agent,
             tls_server_name: None,
             skips_verification: false,
+            is_node: false,
             origin: None,
         }
     }
@@ -204,7 +206,7 @@ impl ClientConfig {
         keep_override(&mut new.ca_pem, &self.ca_pem, &read.ca_pem);
         keep_override(&mut new.credential, &self.credential, &read.credential);
         keep_override(&mut new.tls_server_name, &self.tls_server_name, &read.tls_server_name);
-        Ok(new)
+        Ok(Self { is_node: self.is_node, ..new })
     }
 
     fn read(path: &Path, user_agent: &str, stamps: &mut Stamps) -> Result<Self, ConfigError> {

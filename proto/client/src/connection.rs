@@ -1,6 +1,6 @@
 //! Keeps one HTTP/2 connection to a healthy API server, for both gRPC and REST calls.
 //!
-//! Promised: the client leaves a machine that lost power in about 3 s, and a server that hangs or is not ready about 3 s
+//! Promised: the client leaves a machine that lost power in about 3 s (a node in 4 s), and a server that hangs or is not ready about 3 s
 //! after a call met it (12 s if it only watches). A changed kubeconfig is in use within a second, and no connection outlives
 //! the client's or the server's certificate.
 //! Not promised: calls that are in flight at such a moment fail, and are not repeated, for they may have been executed.

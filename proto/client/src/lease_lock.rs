@@ -46,6 +46,8 @@ pub struct LeaseLock {
     timing: LeaseTiming,
     /// The record last seen, and since when it has not changed.
     observed: Option<(String, Instant)>,
+    /// The record of our last renewal.
+    written: Option<Box<Lease>>,
 }
 
 impl LeaseLock {
@@ -58,6 +60,7 @@ impl LeaseLock {
             identity: identity.to_owned(),
             timing: LeaseTiming::default(),
             observed: None,
+            written: None,
         }
     }
 
@@ -130,6 +133,12 @@ impl LeaseLock {
 
     /// Takes or renews; false while another holds it.
     async fn try_take(&mut self) -> Result<bool, Error> {
+        // Its version guards the write, so a read is needed only if someone else has touched it.
+        if let Some(written) = self.written.take()
+            && self.replace(*written).await.is_ok_and(|is_ours| is_ours)
+        {
+            return Ok(true);
+        }
         let present: Lease = match self.client.get(&self.namespace, &self.name).await {
             Ok(lease) => lease,
             Err(error) if error.is_not_found() => return self.create().await,
@@ -138,10 +147,16 @@ impl LeaseLock {
         if !self.may_take(&present) {
             return Ok(false);
         }
-        let mut lease = present.clone();
-        lease.spec = Some(self.next_spec(present.spec.as_ref()));
+        self.replace(present).await
+    }
+
+    async fn replace(&mut self, mut lease: Lease) -> Result<bool, Error> {
+        lease.spec = Some(self.next_spec(lease.spec.as_ref()));
         match self.client.update(&lease).await {
-            Ok(_) => Ok(true),
+            Ok(written) => {
+                self.written = Some(Box::new(written));
+                Ok(true)
+            }
             Err(error) if error.is_conflict() => Ok(false),
             Err(error) => Err(error),
         }

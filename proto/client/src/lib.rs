@@ -22,6 +22,7 @@ mod connection;
 pub mod error;
 mod fallback;
 mod json;
+mod lean;
 pub mod lease_lock;
 pub mod object;
 pub mod reflector;

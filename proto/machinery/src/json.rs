@@ -1,6 +1,8 @@
 //! Reading JSON objects by pointer. What is absent, or is not of the expected shape, reads as empty.
 
+use serde::Deserialize;
 use serde_json::Value;
+use serde_json::value::RawValue;
 
 use super::Quantity;
 
@@ -14,6 +16,23 @@ pub fn at<'v>(value: &'v Value, pointer: &str) -> Option<&'v Value> {
         Value::Object(members) => at(members.get(name)?, rest),
         _ => value.pointer(pointer),
     }
+}
+
+/// Returns the object with `null` for its managed fields, which cost as much to decode as all the rest. `None` if it has none.
+pub fn without_managed_fields(json: &[u8]) -> Option<Vec<u8>> {
+    #[derive(Deserialize)]
+    struct Object<'a> {
+        #[serde(borrow)]
+        metadata: Metadata<'a>,
+    }
+    #[derive(Deserialize)]
+    struct Metadata<'a> {
+        #[serde(borrow, rename = "managedFields")]
+        managers: &'a RawValue,
+    }
+    let managers = serde_json::from_slice::<Object>(json).ok()?.metadata.managers.get();
+    let start = managers.as_ptr().addr() - json.as_ptr().addr();
+    Some([&json[..start], b"null", &json[start + managers.len()..]].concat())
 }
 
 /// The string at a JSON pointer, `""` if absent.

@@ -38,7 +38,7 @@ impl Account {
         }
         let mut config = self.config.clone();
         config.credential = Credential::Token(self.token(issuer).await?);
-        let client = Client::new(config)?;
+        let client = Client::new(config)?.without_managed_fields();
         *session = Some((client.clone(), Instant::now()));
         Ok(client)
     }

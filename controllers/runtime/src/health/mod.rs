@@ -192,7 +192,8 @@ pub fn open_as<'a>(
     shutdown: &'a CancellationToken,
 ) -> BoxFuture<'a, Result<(Client, oneshot::Sender<()>), Error>> {
     Box::pin(async move {
-        let client = Client::new(client.clone()).map_err(|source| Error::Client { source })?;
+        let client =
+            Client::new(client.clone()).map_err(|source| Error::Client { source })?.without_managed_fields();
         let answers = Health { component, ..Health::default() };
         answers.serve(health, shutdown.clone()).await?;
         Ok((client, answers.when(ready)))

@@ -90,6 +90,8 @@ pub const POOL: &str = "pool";
 pub const POD_GROUP: &str = "pod group";
 /// Index: the storage behind a volume, and behind each inline volume of a pod.
 pub const DISK: &str = "disk";
+/// Index: the ResourceClaims and their templates that a pod names, as `namespace/name`.
+pub const DEVICE_CLAIM: &str = "device claim";
 
 /// What one object was and is. Both missing never happens.
 #[derive(Clone, Debug)]
@@ -311,7 +313,7 @@ macro_rules! tables {
 
 tables! {
     Pod pods [OWNER: owner, NODE: node, CLAIM: claims, COUNTED: counted, ENDED: ended, LABEL: labels,
-        POD_GROUP: pod_group, DISK: inline_disks].packed() trim pod;
+        POD_GROUP: pod_group, DISK: inline_disks, DEVICE_CLAIM: device_claims].packed() trim pod;
     Node nodes [UNREADY: unready];
     Namespace namespaces [];
     Deployment deployments [];
@@ -487,6 +489,13 @@ fn allocated_pools(claim: &ResourceClaim) -> Vec<String> {
 
 fn pod_group(pod: &Pod) -> Vec<String> {
     crate::pod::group_of(pod).iter().map(ToString::to_string).collect()
+}
+
+fn device_claims(pod: &Pod) -> Vec<String> {
+    let claims = pod.spec.iter().flat_map(|spec| spec.resource_claims.iter().flatten());
+    let names =
+        claims.flat_map(|claim| claim.resource_claim_name.iter().chain(&claim.resource_claim_template_name));
+    names.map(|name| ObjectKey::new(namespace_of(&pod.metadata), name).to_string()).collect()
 }
 
 fn disk(volume: &PersistentVolume) -> Vec<String> {

@@ -119,7 +119,9 @@ impl<K: Resource> Table<K> {
 
     /// The keys of all objects, in order.
     pub fn keys(&self) -> Vec<ObjectKey> {
-        self.list().iter().map(|object| key_of(object.metadata())).collect()
+        let rows = self.rows.read();
+        Self::note_read(rows.by_key.len());
+        rows.by_key.keys().map(|key| ObjectKey::clone(key)).collect()
     }
 
     /// The objects of one namespace, ordered by name.
@@ -259,14 +261,7 @@ impl<K: Resource> Table<K> {
         let changed_at = unchanged.map_or(now, |row| row.changed_at);
         let old = rows.by_key.insert(key.clone(), Row { object: stored, revision, changed_at });
         let old = old.map(|row| self.decoded.read(&row.object));
-        if let Some(old) = &old {
-            self.unindex(&mut rows, &key, old);
-        }
-        for (index, values) in &self.indexers {
-            for value in values(&object) {
-                rows.by_index.entry((index, value)).or_default().insert(key.clone());
-            }
-        }
+        self.reindex(&mut rows, &key, old.as_deref(), Some(&object));
         drop(rows);
         self.announce_change();
         old
@@ -278,23 +273,28 @@ impl<K: Resource> Table<K> {
         let mut rows = self.rows.write();
         rows.saw(revision_of(last.metadata()));
         let old = rows.by_key.remove(&key).map(|row| self.decoded.read(&row.object));
-        if let Some(old) = &old {
-            self.unindex(&mut rows, &key, old);
-        }
+        self.reindex(&mut rows, &Arc::new(key), old.as_deref(), None);
         drop(rows);
         self.announce_change();
         old
     }
 
-    fn unindex(&self, rows: &mut Rows<K>, key: &ObjectKey, old: &K) {
+    fn reindex(&self, rows: &mut Rows<K>, key: &Arc<ObjectKey>, old: Option<&K>, new: Option<&K>) {
         for (index, values) in &self.indexers {
-            for value in values(old) {
+            let [before, after] = [old, new].map(|object| object.map(values).unwrap_or_default());
+            if before == after {
+                continue;
+            }
+            for value in before {
                 let slot = (*index, value);
                 let Some(keys) = rows.by_index.get_mut(&slot) else { continue };
                 keys.remove(key);
                 if keys.is_empty() {
                     rows.by_index.remove(&slot);
                 }
+            }
+            for value in after {
+                rows.by_index.entry((index, value)).or_default().insert(key.clone());
             }
         }
     }

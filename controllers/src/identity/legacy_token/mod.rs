@@ -60,7 +60,13 @@ fn plan(world: &World, key: &ObjectKey, now: Timestamp) -> Vec<Action> {
     if let Some(after) = time_until(due, now) {
         return vec![Action::LookAgain { after }];
     }
-    if world.pods.in_namespace(&key.namespace).iter().any(|pod| secret_names(pod).contains(&&key.name)) {
+    if world
+        .pods
+        .keys_in(&key.namespace)
+        .iter()
+        .filter_map(|pod| world.pods.find(pod))
+        .any(|pod| secret_names(&pod).contains(&&key.name))
+    {
         return vec![Action::LookAgain { after: MOUNTED_TOKEN_RECHECK }];
     }
     if invalid_since.is_some() {

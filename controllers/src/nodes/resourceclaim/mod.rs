@@ -9,7 +9,7 @@ use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::object::{controller_key, name_of, namespace_of, uid_of};
 use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{CONSUMER, Change, OWNER, World, owned_by};
+use balsa_controller_runtime::world::{CONSUMER, Change, DEVICE_CLAIM, OWNER, World, owned_by};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodResourceClaim};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -21,12 +21,10 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
         ObjectKey::new(namespace_of(meta), format!("{kind}/{}", name_of(meta)))
     };
     let pods_naming = |meta: &ObjectMeta| -> Vec<_> {
-        let names_it = |wish: &PodResourceClaim| {
-            [&wish.resource_claim_name, &wish.resource_claim_template_name].contains(&&meta.name)
-        };
-        let pods = world.pods.in_namespace(namespace_of(meta));
-        pods.iter()
-            .filter(|pod| wishes(pod).iter().any(names_it))
+        world
+            .pods
+            .by_index(DEVICE_CLAIM, &ObjectKey::of_meta(meta).to_string())
+            .iter()
             .map(|pod| key("pod", &pod.metadata))
             .collect()
     };

@@ -111,7 +111,7 @@ impl Shared {
     /// Returns when the link should take no more calls.
     async fn outdated(&self, link: &Link) {
         loop {
-            sleep(CHECK_INTERVAL).await;
+            balsa_base::tick::next(CHECK_INTERVAL).await;
             let is_allowed = self.access.current().allows(&link.server, &link.access);
             if !is_allowed || link.is_closed() || link.time_left() < EXPIRY_MARGIN {
                 return;

@@ -16,6 +16,9 @@ pub const TCP_USER_TIMEOUT: Duration = Duration::from_secs(2);
 pub const PING_INTERVAL: Duration = Duration::from_secs(1);
 /// The server's process has this long to answer a ping. This finds a hanging server behind a balancer.
 pub const PING_TIMEOUT: Duration = Duration::from_secs(30);
+/// Both the interval and the timeout of pings on loopback, where no machine can vanish, and of a node, whose pings would take a
+/// fifth of the API server's time in a large cluster. A node's heartbeats come more often, so it rarely sends one.
+pub const RARE_PING: Duration = Duration::from_secs(15);
 /// Files and the ends of certificates are checked this often. It is also the least pause between readiness checks.
 pub const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A call that has no response after this long causes a readiness check.

@@ -21,7 +21,9 @@ use tonic::Status;
 use tonic::body::Body;
 
 use super::access::Access;
-use super::limits::{CONNECT_TIMEOUT, PING_INTERVAL, PING_TIMEOUT, TCP_KEEPALIVE, TCP_USER_TIMEOUT};
+use super::limits::{
+    CONNECT_TIMEOUT, PING_INTERVAL, PING_TIMEOUT, RARE_PING, TCP_KEEPALIVE, TCP_USER_TIMEOUT,
+};
 use balsa_base::reloading_cert::not_after;
 
 /// `/readyz` prints one line for each check.
@@ -47,6 +49,9 @@ impl Link {
         let is_tls = server.scheme_str() == Some("https");
         let port = server.port_u16().unwrap_or(if is_tls { 443 } else { 80 });
         let stream = timeout(CONNECT_TIMEOUT, tcp(host, port)).await??;
+        let pings_rarely = access.config.is_node || stream.peer_addr()?.ip().is_loopback();
+        let (ping_interval, ping_timeout) =
+            if pings_rarely { (RARE_PING, RARE_PING) } else { (PING_INTERVAL, PING_TIMEOUT) };
         let (stream, server_end) = if is_tls {
             let stream = timeout(CONNECT_TIMEOUT, tls(stream, host, access)).await??;
             let end = stream.get_ref().1.peer_certificates().and_then(<[_]>::first).and_then(not_after);
@@ -57,8 +62,8 @@ impl Link {
         let tasks = Tasks::default();
         let (sender, connection) = http2::Builder::new(tasks.clone())
             .timer(TokioTimer::new())
-            .keep_alive_interval(PING_INTERVAL)
-            .keep_alive_timeout(PING_TIMEOUT)
+            .keep_alive_interval(ping_interval)
+            .keep_alive_timeout(ping_timeout)
             .initial_stream_window_size(4 << 20)
             .initial_connection_window_size(16 << 20)
             .handshake(TokioIo::new(stream))
