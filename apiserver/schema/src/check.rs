@@ -4,6 +4,8 @@
 //! the strict complaints (unknown and repeated members, in document order, as many as anybody reads), and the
 //! first type error, if any. Paths of strict complaints have indexes (`spec.containers[0].x`); those of type errors do not.
 
+use std::fmt::Write;
+
 use serde_json::{Map, Value};
 
 use super::go_type;
@@ -154,7 +156,7 @@ impl<'s> Walk<'s> {
         let mut array = Vec::with_capacity(items.len());
         for (at, node) in items.into_iter().enumerate() {
             let length = self.path.len();
-            self.path.push_str(&format!("[{at}]"));
+            write!(self.path, "[{at}]").expect("writing to a string");
             array.push(self.value(node, element).unwrap_or_else(|| zero(element)));
             self.path.truncate(length);
         }

@@ -97,6 +97,31 @@ pub fn patched<'k>(
         .map_err(|error| invalid_patch(&quoted, &error))
 }
 
+/// Like [`patched`], but skips the large parts of a built-in object that are as in `old`. `None` if the object is invalid.
+pub fn changed(
+    kind: Gvk<'_>,
+    mut object: Value,
+    old: &Value,
+    validation: FieldValidation,
+) -> Option<Decoded> {
+    let same = [("", "spec"), ("", "status"), ("/metadata", "managedFields")].map(|(parent, name)| {
+        let before =
+            old.pointer(parent)?.get(name).filter(|before| kind.custom.is_none() && !before.is_null())?;
+        let members = object
+            .pointer_mut(parent)?
+            .as_object_mut()
+            .filter(|members| members.get(name) == Some(before))?;
+        Some((parent, members.remove_entry(name)?))
+    });
+    let is_large = crate::measure::is_large([Some(&object)]);
+    let check = || checked(Node::from(object), kind, validation).ok();
+    let mut decoded = if is_large { balsa_base::blocking::in_place(check) } else { check() }?;
+    for (parent, (name, value)) in same.into_iter().flatten() {
+        decoded.object.pointer_mut(parent)?.as_object_mut()?.insert(name, value);
+    }
+    Some(decoded)
+}
+
 /// Gives an object the stored form: canonical quantities and times, no unknown members. The error is the type
 /// error of the stock decoder.
 pub(crate) fn normalized(kind: Gvk<'_>, object: Value) -> Result<Value, String> {

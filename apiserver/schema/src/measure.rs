@@ -54,8 +54,12 @@ pub fn aside_if_large<'v, R>(
     objects: impl IntoIterator<Item = Option<&'v Value>>,
     work: impl FnOnce() -> R,
 ) -> R {
+    if is_large(objects) { in_place(work) } else { work() }
+}
+
+pub(crate) fn is_large<'v>(objects: impl IntoIterator<Item = Option<&'v Value>>) -> bool {
     let mut room = limits::INLINE_OBJECT_BYTES;
-    if objects.into_iter().flatten().all(|object| fits(object, &mut room)) { work() } else { in_place(work) }
+    !objects.into_iter().flatten().all(|object| fits(object, &mut room))
 }
 
 /// The same for work on a request's body.

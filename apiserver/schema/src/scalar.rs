@@ -118,7 +118,14 @@ fn time(node: Node, layout: &str, decimals: usize) -> Result<Value, Refusal> {
         }
         Ok(time) if has_layout(&text, decimals) => {
             let is_unset = time.as_nanosecond() == i128::from(GO_ZERO_SECOND) * 1_000_000_000;
-            Ok(if is_unset { Value::Null } else { Value::String(format_time(time, decimals)) })
+            let is_canonical = decimals == 0 && text.len() == "0000-00-00T00:00:00Z".len();
+            Ok(if is_unset {
+                Value::Null
+            } else if is_canonical {
+                text.into()
+            } else {
+                format_time(time, decimals).into()
+            })
         }
         _ => Err(Refusal::Text(format!(
             "parsing time {text:?} as {layout:?}: cannot parse {text:?} as \"2006\""

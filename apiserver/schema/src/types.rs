@@ -106,10 +106,18 @@ pub struct Map {
     pub free: bool,
 }
 
+/// A custom type may have thousands of fields with the same first letter.
+const SCANNED_FIELDS: usize = 8;
+
 impl Struct {
     pub fn field(&self, name: &str) -> Option<&Field> {
-        let at = self.fields.binary_search_by(|field| field.name.as_str().cmp(name)).ok()?;
-        Some(&self.fields[at])
+        // Comparing whole names costs a call, and few have the same first letter and length.
+        let first =
+            self.fields.partition_point(|field| field.name.as_bytes().first() < name.as_bytes().first());
+        let mut same = self.fields[first..].iter().take(SCANNED_FIELDS);
+        same.find(|field| field.name.as_str() == name).or_else(|| {
+            Some(&self.fields[self.fields.binary_search_by(|field| field.name.as_str().cmp(name)).ok()?])
+        })
     }
 }
 
@@ -152,7 +160,7 @@ impl Schemas {
     }
 
     pub fn kind(&self, group: &str, version: &str, kind: &str) -> Option<Typed<'_>> {
-        let id = self.by_kind.get(format!("{group}/{version}/{kind}").as_str())?;
+        let id = self.by_kind.get([group, version, kind].join("/").as_str())?;
         Some(Typed { schemas: self, ty: Type::Struct(*id) })
     }
 

@@ -121,10 +121,12 @@ fn is_new_generation(kind: &Kind, new: &Value, old: &Value) -> bool {
 pub(super) fn prepare_status(kind: &Kind, new: &mut Value, old: &Value) {
     let mine = |key: &str| matches!(key, "apiVersion" | "kind" | "metadata" | "status");
     if let Some(map) = new.as_object_mut() {
-        map.retain(|key, _| mine(key));
+        map.retain(|key, member| mine(key) || old.get(key) == Some(member));
     }
     for (key, member) in old.as_object().into_iter().flatten().filter(|(key, _)| !mine(key)) {
-        set(new, key, member.clone());
+        if new.get(key).is_none() {
+            set(new, key, member.clone());
+        }
     }
     // Only a ResourcePoolStatusRequest can be without a status.
     if kind.custom.is_none() && !kind.is("resource.k8s.io", "resourcepoolstatusrequests") {

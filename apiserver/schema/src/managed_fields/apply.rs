@@ -178,7 +178,7 @@ impl Run<'_> {
             return Err(Failure::Conflicts(conflicts));
         }
         if let Some(entry) = entries.get_mut(&writer) {
-            entry.set = without_bookkeeping(&entry.set);
+            entry.set = without_bookkeeping(std::mem::take(&mut entry.set));
             if merged != *self.live {
                 entry.time = self.manager.time();
             }

@@ -37,7 +37,42 @@ impl Comparison {
 /// if only null, and every scalar that Go always writes.
 /// So what lies on the way to a field is not taken for an addition, and `resources: {}` equals none.
 pub(super) fn compare(old: &Value, new: &Value, ty: Typed<'_>) -> Comparison {
-    compare_as_written(&with_embedded(old.clone(), ty), &with_embedded(new.clone(), ty), ty)
+    let Some(pair) = differing(old, new, ty, &["metadata", "managedFields"]) else {
+        return Comparison::default();
+    };
+    let [old, new] = pair.map(|side| with_embedded(side, ty));
+    compare_as_written(&old, &new, ty)
+}
+
+/// Copies both sides without the members that are equal, and without the path `ignored`. `None` if nothing is left.
+fn differing(old: &Value, new: &Value, ty: Typed<'_>, ignored: &[&str]) -> Option<[Value; 2]> {
+    let (Value::Object(before), Value::Object(after), Shape::Members) =
+        (old, new, shape(ty, Some(old), Some(new)))
+    else {
+        return (old != new).then(|| [old.clone(), new.clone()]);
+    };
+    let mut sides = [Map::new(), Map::new()];
+    let added = after
+        .iter()
+        .filter(|(name, _)| !before.contains_key(*name))
+        .map(|(name, new)| (name, None, Some(new)));
+    for (name, old, new) in before.iter().map(|(name, old)| (name, Some(old), after.get(name))).chain(added) {
+        let below = ignored.split_first().filter(|(first, _)| *first == name).map(|(_, below)| below);
+        let pair = match (old, new, below) {
+            (_, _, Some([])) => continue,
+            (Some(old), Some(new), _) => {
+                differing(old, new, member_type(ty, name), below.unwrap_or_default())
+                    .map(|pair| pair.map(Some))
+                    .unwrap_or_default()
+            }
+            _ => [old.cloned(), new.cloned()],
+        };
+        sides
+            .iter_mut()
+            .zip(pair)
+            .for_each(|(side, value)| side.extend(value.map(|value| (name.clone(), value))));
+    }
+    sides.iter().any(|side| !side.is_empty()).then(|| sides.map(Value::Object))
 }
 
 pub(super) fn compare_as_written(old: &Value, new: &Value, ty: Typed<'_>) -> Comparison {
@@ -46,31 +81,28 @@ pub(super) fn compare_as_written(old: &Value, new: &Value, ty: Typed<'_>) -> Com
 }
 
 /// Adds the members that Go writes even if they are unset.
-pub(super) fn with_embedded(value: Value, ty: Typed<'_>) -> Value {
-    match value {
-        Value::Object(mut object) => {
+pub(super) fn with_embedded(mut value: Value, ty: Typed<'_>) -> Value {
+    embed(&mut value, ty);
+    value
+}
+
+fn embed(value: &mut Value, ty: Typed<'_>) {
+    match (value, ty.as_list()) {
+        (Value::Object(object), _) => {
             // Only Go's types have such fields, and only their names have a package.
             if ty.as_struct().is_some_and(|shape| shape.name.contains('.')) {
-                add_embedded(&mut object, ty);
-                crate::canonical::add_zeros(&mut object, ty);
+                add_embedded(object, ty);
+                crate::canonical::add_zeros(object, ty);
             }
-            Value::Object(
-                object
-                    .into_iter()
-                    .map(|(name, value)| {
-                        let value = with_embedded(value, member_type(ty, &name));
-                        (name, value)
-                    })
-                    .collect(),
-            )
+            for (name, value) in object.iter_mut().filter(|(_, value)| value.is_object() || value.is_array())
+            {
+                embed(value, member_type(ty, name));
+            }
         }
-        Value::Array(items) => match ty.as_list() {
-            Some(list) => Value::Array(
-                items.into_iter().map(|item| with_embedded(item, ty.with(list.element))).collect(),
-            ),
-            None => Value::Array(items),
-        },
-        scalar => scalar,
+        (Value::Array(items), Some(list)) => {
+            items.iter_mut().for_each(|item| embed(item, ty.with(list.element)))
+        }
+        _ => {}
     }
 }
 

@@ -101,10 +101,10 @@ fn encode_entry(id: &Id, entry: &Entry) -> Value {
     let mut encoded = json!({
         "apiVersion": entry.api_version,
         "fieldsType": "FieldsV1",
-        "fieldsV1": entry.set.to_fields_v1(),
         "operation": operation,
     });
     let object = encoded.as_object_mut().expect("made an object above");
+    object.insert("fieldsV1".into(), entry.set.to_fields_v1());
     if !id.manager.is_empty() {
         object.insert("manager".into(), id.manager.clone().into());
     }

@@ -87,7 +87,13 @@ const UNTRACKED_METADATA: &[&str] = &[
 ];
 
 /// Takes bookkeeping out of a set.
-fn without_bookkeeping(set: &Set) -> Set {
+fn without_bookkeeping(mut set: Set) -> Set {
+    static BOOKKEEPING: std::sync::LazyLock<Set> = std::sync::LazyLock::new(bookkeeping);
+    set.subtract(&BOOKKEEPING);
+    set
+}
+
+fn bookkeeping() -> Set {
     let mut unwanted = Set::default();
     for field in ["apiVersion", "kind", "metadata"] {
         unwanted.insert(&[path::Step::field(field)]);
@@ -95,5 +101,5 @@ fn without_bookkeeping(set: &Set) -> Set {
     for field in UNTRACKED_METADATA {
         unwanted.insert(&[path::Step::field("metadata"), path::Step::field(field)]);
     }
-    set.difference(&unwanted)
+    unwanted
 }

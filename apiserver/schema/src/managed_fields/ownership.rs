@@ -19,9 +19,10 @@ pub(super) fn conflicts(entries: &Entries, writer: Option<&Id>, change: &Compari
 
 /// Takes from others what the change sets or removes; entries without fields go.
 pub(super) fn take_from_others(entries: &mut Entries, writer: Option<&Id>, change: &Comparison) {
-    let set_now = change.set_now();
     for (_, entry) in entries.iter_mut().filter(|(id, _)| Some(*id) != writer) {
-        entry.set = entry.set.difference(&set_now).difference(&change.removed);
+        [&change.added, &change.modified, &change.removed]
+            .into_iter()
+            .for_each(|set| entry.set.subtract(set));
     }
     entries.retain(|_, entry| !entry.set.is_empty());
 }

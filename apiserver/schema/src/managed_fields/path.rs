@@ -49,7 +49,7 @@ impl Step {
     /// The key of a FieldsV1 object.
     pub(super) fn encode(&self) -> String {
         match self {
-            Step::Field(name) => format!("f:{name}"),
+            Step::Field(name) => ["f:", name].concat(),
             Step::Value(Atom(value)) => format!("v:{value}"),
             Step::Index(at) => format!("i:{at}"),
             Step::Key(keys) => {

@@ -82,12 +82,20 @@ impl Set {
 
     /// Takes out exactly the paths of `other`; what is below them stays.
     pub(super) fn difference(&self, other: &Set) -> Set {
-        let members = self.members.difference(&other.members).cloned().collect();
-        let children = self.children.iter().map(|(step, set)| match other.children.get(step) {
-            Some(other) => (step.clone(), set.difference(other)),
-            None => (step.clone(), set.clone()),
+        let mut rest = self.clone();
+        rest.subtract(other);
+        rest
+    }
+
+    /// [`Self::difference`] in place.
+    pub(super) fn subtract(&mut self, other: &Set) {
+        if !other.members.is_empty() {
+            self.members.retain(|step| !other.has(step));
+        }
+        self.children.retain(|step, set| {
+            other.below(step).inspect(|other| set.subtract(other));
+            !set.is_empty()
         });
-        Set { members, children: children.filter(|(_, set)| !set.is_empty()).collect() }
     }
 
     /// Takes out a field and everything below it.
@@ -144,7 +152,7 @@ impl Set {
     /// `{"f:spec":{"f:replicas":{}}}`
     pub(super) fn to_fields_v1(&self) -> Value {
         let mut object = Map::new();
-        for step in &self.members {
+        for step in self.members.iter().filter(|step| !self.children.contains_key(step)) {
             object.insert(step.encode(), Value::Object(Map::new()));
         }
         for (step, set) in &self.children {

@@ -1,12 +1,13 @@
 //! Bookkeeping of writes that are not applies: create, update, the other patches, subresources.
 
+use balsa_base::blocking::in_place;
 use serde_json::{Map, Value};
 
 use super::compare::compare;
 use super::entries::{self, Entries, Entry, Id};
 use super::ownable::Ownable;
 use super::{Manager, ownership, without_bookkeeping};
-use crate::measure::aside_if_large;
+use crate::measure::is_large;
 use crate::{Gvk, Typed};
 
 /// Sets `new`'s managed fields. `new` may carry the client's own list: that counts (kubectl migrates this way),
@@ -14,11 +15,19 @@ use crate::{Gvk, Typed};
 pub fn update<'k>(kind: impl Into<Gvk<'k>>, old: Option<&Value>, new: &mut Value, manager: &Manager) {
     let kind = kind.into();
     let Some(ty) = kind.typed() else { return };
-    let mut known = aside_if_large([old, Some(&*new)], || known_entries(old, new, manager));
+    if is_large([old, Some(&*new)]) {
+        in_place(|| track(kind, ty, old, new, manager))
+    } else {
+        track(kind, ty, old, new, manager)
+    }
+}
+
+fn track(kind: Gvk<'_>, ty: Typed<'_>, old: Option<&Value>, new: &mut Value, manager: &Manager) {
+    let mut known = known_entries(old, new, manager);
     entries::set(new, None);
     // An object that nobody tracks stays so until it is applied or created anew.
     if !(known.is_empty() && old.is_some()) {
-        aside_if_large([old, Some(&*new)], || record(&mut known, old, new, kind, ty, manager));
+        record(&mut known, old, new, kind, ty, manager);
         entries::cap(&mut known);
     }
     entries::set(new, entries::encode(&known));
@@ -67,7 +76,7 @@ pub(super) fn record(
     let ownable = Ownable::of(kind, ty, &manager.subresource);
     let change = compare(old.unwrap_or(&nothing), new, ty).within(ownable);
     ownership::take_from_others(known, None, &change);
-    let set = without_bookkeeping(&change.set_now());
+    let set = without_bookkeeping(change.added.union(&change.modified));
     if !set.is_empty() {
         let entry = Entry { api_version: manager.api_version.clone(), set, time: manager.time() };
         ownership::give(known, Id::of(manager), entry);

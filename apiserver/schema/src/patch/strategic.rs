@@ -147,7 +147,8 @@ fn merge_list(
     let key = strategy.key.as_deref().ok_or_else(|| Error::NoKeyDeclared(name.to_owned()))?;
     let by = Identity(Some(key));
     let (kept, patch) = apply_element_directives(old, patch, key)?;
-    let (server, wanted) = (kept.clone(), patch.clone());
+    let only_key = |item: &Value| Value::from_iter(item.get(key).map(|value| (key, value.clone())));
+    let [server, wanted] = [&kept, &patch].map(|items| Vec::from_iter(items.iter().map(only_key)));
     let merged = merge_elements(kept, patch, key, element, work)?;
     if let Some(keyless) = merged.iter().find(|item| item.get(key).is_none()) {
         return Err(no_merge_key(keyless, key));
