@@ -147,19 +147,36 @@ impl FormatEvent<Registry, SpanFields> for EtcdLine {
     }
 }
 
-/// Appends one JSON object for each record on a span. Most spans never log, so their records are joined only when one does.
+/// Appends a JSON pair for each field of a span. Most spans never log, so the pairs are read only when one does.
 struct SpanFields;
 
 impl<'w> FormatFields<'w> for SpanFields {
     fn format_fields<R: RecordFields>(&self, mut out: Writer<'w>, record: R) -> fmt::Result {
-        let mut fields = Fields(Map::new());
-        record.record(&mut fields);
-        out.write_str(&serde_json::to_string(&fields.0).map_err(|_| fmt::Error)?)
+        let mut records = Fields(Vec::with_capacity(128));
+        record.record(&mut records);
+        out.write_str(str::from_utf8(&records.0).map_err(|_| fmt::Error)?)
+    }
+}
+
+/// Where [`Fields`] go.
+trait Sink {
+    fn put(&mut self, name: &str, value: impl Into<Value> + serde::Serialize);
+}
+
+impl Sink for Map<String, Value> {
+    fn put(&mut self, name: &str, value: impl Into<Value> + serde::Serialize) {
+        self.insert(name.to_owned(), value.into());
+    }
+}
+
+impl Sink for Vec<u8> {
+    fn put(&mut self, name: &str, value: impl Into<Value> + serde::Serialize) {
+        serde_json::to_writer(self, &(name, value)).expect("writing into memory");
     }
 }
 
 /// Fields of an event; the message is called `msg`.
-struct Fields(Map<String, Value>);
+struct Fields<S = Map<String, Value>>(S);
 
 impl Fields {
     /// Those of the spans around an event, as [`SpanFields`] wrote them; the innermost span wins.
@@ -168,45 +185,46 @@ impl Fields {
         for span in context.event_scope().into_iter().flat_map(|scope| scope.from_root()) {
             let extensions = span.extensions();
             let Some(written) = extensions.get::<FormattedFields<SpanFields>>() else { continue };
-            let records =
-                serde_json::Deserializer::from_str(&written.fields).into_iter::<Map<String, Value>>();
-            fields.extend(records.map_while(Result::ok).flatten());
+            let records = serde_json::Deserializer::from_str(&written.fields).into_iter::<(String, Value)>();
+            fields.extend(records.map_while(Result::ok));
         }
         Self(fields)
     }
+}
 
-    fn insert(&mut self, field: &Field, value: Value) {
+impl<S: Sink> Fields<S> {
+    fn insert(&mut self, field: &Field, value: impl Into<Value> + serde::Serialize) {
         let name = if field.name() == "message" { "msg" } else { field.name() };
-        self.0.insert(name.to_owned(), value);
+        self.0.put(name, value);
     }
 }
 
-impl Visit for Fields {
+impl<S: Sink> Visit for Fields<S> {
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
         let mut text = String::new();
         // Writing into a String does not fail.
         let _ = write!(text, "{value:?}");
-        self.insert(field, text.into());
+        self.insert(field, text);
     }
 
     fn record_str(&mut self, field: &Field, value: &str) {
-        self.insert(field, value.into());
+        self.insert(field, value);
     }
 
     fn record_u64(&mut self, field: &Field, value: u64) {
-        self.insert(field, value.into());
+        self.insert(field, value);
     }
 
     fn record_i64(&mut self, field: &Field, value: i64) {
-        self.insert(field, value.into());
+        self.insert(field, value);
     }
 
     fn record_bool(&mut self, field: &Field, value: bool) {
-        self.insert(field, value.into());
+        self.insert(field, value);
     }
 
     fn record_f64(&mut self, field: &Field, value: f64) {
-        self.insert(field, value.into());
+        self.insert(field, value);
     }
 }
 
