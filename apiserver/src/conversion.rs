@@ -67,7 +67,7 @@ pub async fn all_shown(
 fn batch_length(objects: &[Arc<CachedObject>], places: &[usize]) -> usize {
     let mut bytes = 0;
     let fits = |at: &&usize| {
-        bytes += objects[**at].bytes.len();
+        bytes += objects[**at].size();
         bytes <= limits::CONVERTED_BYTES
     };
     places.iter().take_while(fits).count().max(1)

@@ -36,7 +36,7 @@ impl FollowedFiles {
         }
         loop {
             tokio::select! {
-                () = tokio::time::sleep(limits::FILE_CHECK_INTERVAL) => {}
+                () = balsa_base::tick::next(limits::FILE_CHECK_INTERVAL) => {}
                 () = shutdown.cancelled() => return None,
             }
             let paths = self.paths.clone();

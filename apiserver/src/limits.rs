@@ -86,8 +86,22 @@ pub(crate) const WRITE_CALLS: usize = 2;
 pub(crate) const BATCHED_TXN_BYTES: usize = 32 << 10;
 /// Written objects of one resource that wait for their watch event. More are parsed again.
 pub(crate) const OWN_WRITES_BYTES: usize = 1 << 20;
+/// Cached objects of these sizes are packed. Smaller ones gain little, and LZ4 looks back only 64 KiB.
+pub(crate) const PACKED_BYTES: std::ops::Range<usize> = 512..60 << 10;
+/// An object that shrinks less becomes a model. Even if each object keeps an old model alive, that costs only a third more.
+pub(crate) const PACKED_LEAST_RATIO: usize = 3;
+/// A model's length differs by at most the object's length divided by this.
+pub(crate) const PACKED_LENGTH_TOLERANCE: usize = 16;
+pub(crate) const RECENT_MODELS: usize = 16;
+/// Items of protobuf lists that are kept for later lists. Others are encoded each time.
+pub(crate) const KEPT_ITEM_BYTES: usize = 32 << 20;
+/// Service account tokens whose signature is not checked again.
+pub(crate) const VERIFIED_TOKENS: usize = 4096;
+pub(crate) const VERIFIED_TOKEN_BYTES: usize = 2048;
 /// Keys per page when the cache is filled from etcd.
 pub const FILL_PAGE_KEYS: i64 = 2000;
+/// A watch waits this long for the cache to fill. If they were refused, the retries of all nodes would leave no time to fill it.
+pub(crate) const STARTING_WATCH_WAIT: Duration = Duration::from_secs(50);
 /// Resources that wait to be added to the cache or removed; the callers wait, too.
 pub const CACHE_COMMANDS: usize = 16;
 /// Definitions whose objects are read into the cache at the same time.

@@ -17,6 +17,15 @@ pub struct Cli {
 
 /// Its certificates are made in `directory`.
 pub fn api(directory: &std::path::Path) -> SharedApi {
+    build(directory, None)
+}
+
+/// The same on a store that responds. Its cache stays empty until the test runs a reflector.
+pub fn api_on(directory: &std::path::Path, store: Store) -> SharedApi {
+    build(directory, Some(store))
+}
+
+fn build(directory: &std::path::Path, given: Option<Store>) -> SharedApi {
     let store =
         std::net::TcpListener::bind("127.0.0.1:0").expect("a port").local_addr().expect("its address");
     let words = [
@@ -26,6 +35,8 @@ pub fn api(directory: &std::path::Path) -> SharedApi {
         format!("--cert-dir={}", directory.display()),
     ];
     let config = Cli::parse_from(words).args.into_config().expect("a configuration");
-    let store = Store::connect(&config.etcd).expect("an address");
-    crate::run::api(config, Auditor::default(), store, Cache::new(kinds::all())).expect("a server").0
+    let store = given.unwrap_or_else(|| Store::connect(&config.etcd).expect("an address"));
+    crate::run::api(config, Auditor::default(), store, Cache::with_overrides(kinds::all(), &[]))
+        .expect("a server")
+        .0
 }

@@ -30,7 +30,7 @@ pub(super) async fn admit(ctx: &AdmissionContext<'_>) -> Result<(), ApiError> {
     if ctx.operation != Operation::Create || !ctx.subresource.is_empty() {
         return Ok(());
     }
-    if namespace.value().pointer("/metadata/deletionTimestamp").is_none() {
+    if namespace.deletion_timestamp().is_ok_and(|time| time.is_none()) {
         return Ok(());
     }
     let why =

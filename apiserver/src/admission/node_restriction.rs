@@ -312,7 +312,7 @@ pub async fn admit_token(
              deleted and then recreated"
         ));
     }
-    let pod = pod.value();
+    let pod = pod.excerpt(&[&["metadata", "name"], &["spec", "nodeName"], &["spec", "volumes"]]);
     if text(&pod, "/spec/nodeName") != node {
         return refuse("node requested token bound to a pod scheduled on a different node");
     }

@@ -1,12 +1,19 @@
 //! The keys of service account tokens: one signs, all verify. EC P-256 (ES256), P-384 (ES384) or RSA (RS256).
 
+use std::collections::HashMap;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jsonwebtoken::jwk::{AlgorithmParameters, EllipticCurve, Jwk, PublicKeyUse};
 use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey};
+use parking_lot::Mutex;
 use rcgen::KeyPair;
 use sha2::{Digest, Sha256};
 use x509_parser::pem::parse_x509_pem;
+
+use super::token::Claims;
 
 #[derive(Debug, thiserror::Error)]
 pub enum KeyError {
@@ -19,6 +26,8 @@ pub enum KeyError {
 pub struct TokenKeys {
     pub(super) signing: SigningKey,
     pub(super) verifying: Vec<VerifyingKey>,
+    /// By the digest of the token. The wrapper keeps this type unwind-safe, as it was released.
+    pub(super) verified: AssertUnwindSafe<Mutex<HashMap<[u8; 32], Arc<Claims>>>>,
 }
 
 pub(super) struct SigningKey {
@@ -56,7 +65,7 @@ impl TokenKeys {
                 verifying.push(key);
             }
         }
-        Ok(Self { signing, verifying })
+        Ok(Self { signing, verifying, verified: Default::default() })
     }
 
     /// The keys to try for a token: the named one, or all if it names none.

@@ -12,6 +12,7 @@ use balsa_kinds::kinds;
 use jiff::Timestamp;
 use jsonwebtoken::{Validation, decode, decode_header};
 use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
 
 use super::keys::TokenKeys;
 use super::{CREDENTIAL_ID, Identity};
@@ -80,9 +81,31 @@ impl TokenVerifier {
         Some(Identity { user: user_of(&claims), audiences: shared })
     }
 
-    fn verified_claims(&self, token: &str, audiences: &[String]) -> Option<Claims> {
+    /// A signature costs more than most requests. So the keys remember what they have verified, until they are replaced.
+    fn verified_claims(&self, token: &str, audiences: &[String]) -> Option<Arc<Claims>> {
+        let (keys, digest) = (self.keys.load(), <[u8; 32]>::from(Sha256::digest(token)));
+        let is_valid = |claims: &&Arc<Claims>| {
+            (claims.nbf..claims.exp).contains(&Timestamp::now().as_second())
+                && self.issuers.contains(&claims.iss)
+                && audiences.iter().any(|audience| claims.aud.contains(audience))
+        };
+        if let Some(claims) = keys.verified.lock().get(&digest).filter(is_valid) {
+            return Some(claims.clone());
+        }
+        let claims = Arc::new(self.verify(&keys, token, audiences)?);
+        if token.len() <= limits::VERIFIED_TOKEN_BYTES {
+            let mut verified = keys.verified.lock();
+            if verified.len() == limits::VERIFIED_TOKENS {
+                verified.clear();
+            }
+            verified.insert(digest, claims.clone());
+        }
+        Some(claims)
+    }
+
+    fn verify(&self, keys: &TokenKeys, token: &str, audiences: &[String]) -> Option<Claims> {
         let header = decode_header(token).ok()?;
-        self.keys.load().candidates(header.kid.as_deref()).find_map(|candidate| {
+        keys.candidates(header.kid.as_deref()).find_map(|candidate| {
             let mut validation = Validation::new(candidate.algorithm);
             validation.set_audience(audiences);
             validation.set_issuer(&self.issuers);
@@ -115,15 +138,9 @@ impl TokenVerifier {
 
 /// A timestamp that cannot be read counts as past.
 fn is_deleted(object: &CachedObject, now: Timestamp) -> bool {
-    #[derive(Deserialize)]
-    struct Metadata {
-        #[serde(rename = "deletionTimestamp")]
-        deleted: Option<String>,
-    }
     let is_recent =
         |time: String| time.parse().is_ok_and(|time: Timestamp| time >= now - limits::TOKEN_DELETION_LEEWAY);
-    let metadata = serde_json::from_str::<Metadata>(object.metadata_text());
-    !metadata.is_ok_and(|metadata| metadata.deleted.is_none_or(is_recent))
+    !object.deletion_timestamp().is_ok_and(|time| time.is_none_or(is_recent))
 }
 
 fn user_of(claims: &Claims) -> User {

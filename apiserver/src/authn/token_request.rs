@@ -163,7 +163,8 @@ fn bind(reader: &dyn Reader, namespace: &str, account: &str, wanted: &Value) -> 
     match (group, text("kind")) {
         ("", "Pod") => {
             require_name(name)?;
-            let pod = core_object(reader, "pods", namespace, name)?.value();
+            let pod = core_object(reader, "pods", namespace, name)?
+                .excerpt(&[&["spec", "serviceAccountName"], &["spec", "nodeName"]]);
             if pod["spec"]["serviceAccountName"].as_str().unwrap_or_default() != account {
                 return Err(ApiError::bad_request(format!(
                     "cannot bind token for serviceaccount {account:?} to pod running with different serviceaccount name."

@@ -93,7 +93,9 @@ impl NodeState {
     fn refresh(&mut self, reader: &dyn Reader) {
         for change in self.pods.changes(reader) {
             match change {
-                Change::Put(pod) => self.graph.put_pod(&pod.namespace, &pod.name, &pod.value()),
+                Change::Put(pod) => {
+                    self.graph.put_pod(&pod.namespace, &pod.name, &pod.excerpt(super::node_graph::POD_PATHS))
+                }
                 Change::Removed { namespace, name } => self.graph.remove_pod(&namespace, &name),
             }
         }

@@ -10,6 +10,13 @@ use serde_json::Value;
 use smol_str::SmolStr;
 
 const MIRROR_ANNOTATION: &str = "kubernetes.io/config.mirror";
+/// All that [`NodeGraph::put_pod`] reads.
+pub(super) const POD_PATHS: &[&[&str]] = &[
+    &["metadata", "annotations", MIRROR_ANNOTATION],
+    &["spec"],
+    &["status", "resourceClaimStatuses"],
+    &["status", "extendedResourceClaimStatus"],
+];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Target {

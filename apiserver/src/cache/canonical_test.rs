@@ -56,8 +56,9 @@ fn stored_zeros_make_no_new_template() {
         let read = CachedObject::decode(kind(plural), encode::stored(&object), 7).expect("an object");
         assert_eq!(read.value().pointer(place), Some(&now), "{plural}");
         // From then on it stays as it is.
-        let again = CachedObject::decode(kind(plural), read.bytes.clone(), 8).expect("an object");
-        assert_eq!(again.bytes, read.bytes, "{plural}");
+        let again =
+            CachedObject::decode(kind(plural), read.stored().into_owned().into(), 8).expect("an object");
+        assert_eq!(again.stored(), read.stored(), "{plural}");
     }
 }
 
@@ -68,7 +69,7 @@ fn canonical_bytes_are_kept_as_they_are() {
     );
     let maps = lookup_resource("", "configmaps").expect("a served kind");
     let read = CachedObject::decode(maps, bytes.clone(), 1).expect("an object");
-    assert_eq!(read.bytes.as_ptr(), bytes.as_ptr());
+    assert_eq!(read.stored().as_ptr(), bytes.as_ptr());
     assert!(!canonicalize(maps, &mut read.value()));
 }
 

@@ -61,7 +61,7 @@ impl Cache {
             let (begun, has_begun) = oneshot::channel();
             self.command(Command::Begin { prefix: prefix.clone(), begun }).await?;
             has_begun.await.map_err(|_| stopping())?;
-            let resource = Arc::new(ResourceCache::new(&prefix, kind.clone()));
+            let resource = Arc::new(ResourceCache::new(&prefix, kind.clone()).packing(self.inner.packs));
             let snapshot = read(store, &resource).await?;
             let revision = snapshot.last_change;
             resource.reset(snapshot);
@@ -142,7 +142,7 @@ fn key_within<'k>(store_prefix: &str, prefix: &str, key: &'k [u8]) -> Option<&'k
 }
 
 /// All objects of one revision.
-async fn read(store: &Store, resource: &ResourceCache) -> Result<Snapshot, ApiError> {
+pub(super) async fn read(store: &Store, resource: &ResourceCache) -> Result<Snapshot, ApiError> {
     let store_prefix = store.prefix();
     let mut start = format!("{store_prefix}{}/", resource.prefix).into_bytes();
     let end = prefix_end(&start);

@@ -13,10 +13,15 @@
 //! lists, windows for watches, `wait_for` for reads that must see a revision.
 
 mod by_node;
+mod early;
 pub mod encode;
+mod excerpt;
+mod fields;
 mod joining;
+pub(crate) mod kept_item;
 pub mod object;
 mod own_writes;
+mod packing;
 mod reflector;
 pub mod resource;
 mod stored;
@@ -97,6 +102,8 @@ pub struct Cache {
 struct Inner {
     /// The caches of the stores of `--etcd-servers-overrides`.
     others: Vec<Cache>,
+    packs: bool,
+    has_early_kinds: AtomicBool,
     /// Only the reflector changes which there are.
     resources: ArcSwap<Resources>,
     /// Every event up to this revision has been applied; 0 until the first fill, and while the cache is filled anew from a
@@ -114,11 +121,15 @@ struct Inner {
 impl Cache {
     /// An empty cache for every stored kind; a [`Reflector`] fills it.
     pub fn new(kinds: &[Arc<Kind>]) -> Cache {
-        Cache::with_overrides(kinds, &[])
+        Cache::build(kinds, &[], false)
     }
 
-    /// [Each](Self::each) cache needs a reflector of its own.
+    /// The cache of a server, which packs its objects. [Each](Self::each) cache needs a reflector of its own.
     pub(crate) fn with_overrides(kinds: &[Arc<Kind>], overrides: &[Override]) -> Cache {
+        Cache::build(kinds, overrides, true)
+    }
+
+    fn build(kinds: &[Arc<Kind>], overrides: &[Override], packs: bool) -> Cache {
         let mut kinds = kinds.to_vec();
         let others = overrides
             .iter()
@@ -126,7 +137,7 @@ impl Cache {
                 let moved = kinds.extract_if(.., |kind| {
                     kind.prefix().is_some_and(|prefix| other.prefixes.contains(&prefix))
                 });
-                Cache::new(&Vec::from_iter(moved))
+                Cache::build(&Vec::from_iter(moved), &[], packs)
             })
             .collect();
         let mut resources = Resources::new();
@@ -137,7 +148,10 @@ impl Cache {
                 .conversion
                 .and_then(|to| balsa_kinds::kinds::lookup(to.hub_group, to.hub_version, &kind.plural));
             let kind = hub.unwrap_or(kind);
-            resources.insert(SmolStr::new(prefix), Arc::new(ResourceCache::new(prefix, kind.clone())));
+            resources.insert(
+                SmolStr::new(prefix),
+                Arc::new(ResourceCache::new(prefix, kind.clone()).packing(packs)),
+            );
         }
         let (revision, _) = watch::channel(0);
         let (commands, inbox) = mpsc::channel(limits::CACHE_COMMANDS);
@@ -145,10 +159,12 @@ impl Cache {
         Cache {
             inner: Arc::new(Inner {
                 others,
+                packs,
                 resources: ArcSwap::from_pointee(resources),
                 revision,
                 progress_wanted,
                 asking_is_cheap: AtomicBool::new(true),
+                has_early_kinds: AtomicBool::new(false),
                 commands,
                 inbox: Mutex::new(Some(inbox)),
             }),
@@ -286,6 +302,7 @@ impl Reader for Cache {
     }
 
     fn complete(&self, kind: &Kind) -> Result<(), ApiError> {
+        self.require_loaded(kind)?;
         self.resource(kind).map_or(Ok(()), |resource| resource.snapshot().complete())
     }
 }

@@ -1,7 +1,10 @@
 //! One object as the cache holds it: its stored bytes, and what selectors and watches need, extracted once.
 
+#![expect(clippy::disallowed_fields, reason = "this module unpacks `bytes`")]
+
+use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use balsa_kinds::kinds::Kind;
 use balsa_schema::canonicalize;
@@ -12,6 +15,9 @@ use serde_json::value::RawValue;
 use smol_str::SmolStr;
 
 use super::encode;
+use super::fields::Fields;
+use super::kept_item::KeptItem;
+use super::packing::{Packed, Packer};
 use super::stored::{self, DecodeError};
 
 /// What precedes the members of `metadata` in stored bytes.
@@ -24,7 +30,9 @@ const NAMESPACE: &str = "metadata.namespace";
 #[derive(Debug, Clone)]
 pub struct CachedObject {
     /// JSON as this server stores it: without `metadata.resourceVersion`.
+    /// It is empty if the object is packed, which happens only in the private cache of a running server.
     pub bytes: Bytes,
+    packed: Option<Packed>,
     /// The mod revision; for the object of a DELETED event, that of the deletion. 0: never stored (dry run).
     pub revision: u64,
     /// Empty for cluster-scoped objects.
@@ -35,11 +43,14 @@ pub struct CachedObject {
     /// The store holds other bytes than `bytes`: protobuf, another version, or a form without today's defaults.
     pub has_stale_encoding: bool,
     /// Selectable fields other than name and namespace.
-    fields: Box<[(SmolStr, SmolStr)]>,
+    fields: Fields,
+    /// Only `apiVersion` and `kind` precede `metadata`.
+    has_usual_head: bool,
     /// Where the members of `metadata` begin in `bytes`.
     splice_at: usize,
     /// What it takes as an item of a protobuf list, once it has been one.
     pub item_bytes: OnceLock<usize>,
+    pub(crate) item: OnceLock<Arc<KeptItem>>,
 }
 
 impl CachedObject {
@@ -63,8 +74,13 @@ impl CachedObject {
     ) -> Result<CachedObject, DecodeError> {
         let metadata = &value["metadata"];
         let text = |name: &str| SmolStr::new(metadata[name].as_str().unwrap_or_default());
+        let splice_at = metadata_start(&bytes).ok_or(DecodeError::NoMetadata)?;
+        let names = bytes[..splice_at - METADATA.len()].split(|byte| *byte == b'"').skip(1).step_by(4);
         Ok(CachedObject {
-            splice_at: metadata_start(&bytes).ok_or(DecodeError::NoMetadata)?,
+            splice_at,
+            has_usual_head: names.eq([&b"apiVersion"[..], b"kind"]),
+            packed: None,
+            item: OnceLock::new(),
             bytes,
             revision,
             namespace: text("namespace"),
@@ -77,23 +93,78 @@ impl CachedObject {
         })
     }
 
+    /// Shares what it can with the objects that have the nearest names.
+    pub(super) fn pack(&mut self, packer: &mut Packer, near: &[Option<&Arc<CachedObject>>]) {
+        let near = near.iter().flatten();
+        if let Some(other) = near.clone().next() {
+            self.fields.share_names(&other.fields);
+        }
+        self.packed = packer.pack(
+            &self.bytes,
+            near.map(|other| other.packed.as_ref().map_or(&other.bytes, |packed| &packed.model)),
+        );
+        if self.packed.is_some() {
+            self.bytes = Bytes::new();
+        }
+    }
+
+    /// Returns the object that the store has accepted, if it has these bytes. They replace the writer's, which have spare capacity.
+    pub(super) fn confirmed(self, bytes: &Bytes, revision: u64) -> Option<CachedObject> {
+        (self.bytes == bytes).then(|| CachedObject { bytes: bytes.clone(), revision, ..self })
+    }
+
+    /// JSON as this server stores it.
+    pub(crate) fn stored(&self) -> Cow<'_, [u8]> {
+        self.packed.as_ref().map_or(Cow::Borrowed(&self.bytes), |packed| packed.unpack().into())
+    }
+
+    /// The length of [`Self::stored`].
+    pub(crate) fn size(&self) -> usize {
+        self.packed.as_ref().map_or(self.bytes.len(), |packed| packed.length)
+    }
+
+    pub(crate) fn is_stored_as(&self, bytes: &[u8]) -> bool {
+        self.size() == bytes.len() && self.stored() == bytes
+    }
+
     /// Whether it is stored in this version.
     pub fn says_version(&self, api_version: &str) -> bool {
-        let said = self.bytes.strip_prefix(b"{\"apiVersion\":\"");
+        let stored = self.stored();
+        let said = stored.strip_prefix(b"{\"apiVersion\":\"");
         said.and_then(|rest| rest.strip_prefix(api_version.as_bytes()))
             .is_some_and(|rest| rest.starts_with(b"\""))
     }
 
     /// The text of `metadata`, as it is stored.
     pub fn metadata_text(&self) -> &str {
+        self.metadata_in(&self.bytes)
+    }
+
+    pub(crate) fn read_metadata<T>(&self, read: impl FnOnce(&str) -> T) -> T {
+        read(self.metadata_in(&self.stored()))
+    }
+
+    /// Fails if `metadata.deletionTimestamp` is no string.
+    pub(crate) fn deletion_timestamp(&self) -> serde_json::Result<Option<String>> {
+        #[derive(Deserialize)]
+        struct Metadata {
+            #[serde(rename = "deletionTimestamp")]
+            deleted: Option<String>,
+        }
+        let stored = self.stored();
+        Ok(Metadata::deserialize(&mut serde_json::Deserializer::from_slice(&stored[self.splice_at - 1..]))?
+            .deleted)
+    }
+
+    fn metadata_in<'s>(&self, stored: &'s [u8]) -> &'s str {
         const PARSED: &str = "decode has parsed these bytes";
-        let mut reader = serde_json::Deserializer::from_slice(&self.bytes[self.splice_at - 1..]);
+        let mut reader = serde_json::Deserializer::from_slice(&stored[self.splice_at - 1..]);
         <&RawValue>::deserialize(&mut reader).expect(PARSED).get()
     }
 
     /// The same state at the revision of its deletion, as DELETED events show it.
     pub fn deleted_at(&self, revision: u64) -> CachedObject {
-        CachedObject { revision, item_bytes: OnceLock::new(), ..self.clone() }
+        CachedObject { revision, item_bytes: OnceLock::new(), item: OnceLock::new(), ..self.clone() }
     }
 
     /// Ordering key within a resource: the key in etcd without its prefix.
@@ -103,46 +174,48 @@ impl CachedObject {
 
     /// The parsed object, `metadata.resourceVersion` included.
     pub fn value(&self) -> Value {
-        let mut value: Value = serde_json::from_slice(&self.bytes).expect("decode has parsed these bytes");
+        let mut value: Value = serde_json::from_slice(&self.stored()).expect("decode has parsed these bytes");
         if self.revision != 0 {
             value["metadata"]["resourceVersion"] = Value::String(self.revision.to_string());
         }
         value
     }
 
+    /// Parses only these paths. Most of a pod is its managed fields and its status.
+    pub(crate) fn excerpt(&self, paths: &[&[&str]]) -> Value {
+        super::excerpt::parse(&self.stored(), paths).expect("decode has parsed these bytes")
+    }
+
     /// The bytes on the wire: those in the store with the resourceVersion spliced in.
     pub fn json(&self) -> Bytes {
-        let mut out = BytesMut::with_capacity(self.bytes.len() + 48);
+        let mut out = BytesMut::with_capacity(self.json_len());
         self.write_json(&mut out);
         out.freeze()
     }
 
     pub fn write_json(&self, out: &mut BytesMut) {
-        splice(&self.bytes, self.splice_at, self.revision, out);
+        splice(&self.stored(), self.splice_at, self.revision, out);
     }
 
     /// Leaves out `apiVersion` and `kind`. Returns false, and writes nothing, unless just these two precede `metadata`.
     pub(crate) fn write_json_without_type(&self, out: &mut BytesMut) -> bool {
-        let (head, rest) = self.bytes.split_at(self.splice_at - METADATA.len());
-        let names = head.split(|byte| *byte == b'"').skip(1).step_by(4);
-        let is_usual = names.eq([&b"apiVersion"[..], b"kind"]);
-        if is_usual {
+        if self.has_usual_head {
             out.put_u8(b'{');
-            splice(rest, METADATA.len(), self.revision, out);
+            splice(&self.stored()[self.splice_at - METADATA.len()..], METADATA.len(), self.revision, out);
         }
-        is_usual
+        self.has_usual_head
     }
 
     /// Upper bound of what `write_json` writes.
     pub fn json_len(&self) -> usize {
-        self.bytes.len() + 44
+        self.size() + 44
     }
 
     pub fn field(&self, name: &str) -> Option<&str> {
         match name {
             NAME => Some(&self.name),
             NAMESPACE => Some(self.namespace.as_str()).filter(|namespace| !namespace.is_empty()),
-            _ => self.fields.iter().find(|(known, _)| *known == name).map(|(_, value)| value.as_str()),
+            _ => self.fields.get(name),
         }
     }
 }
@@ -194,9 +267,8 @@ pub(super) fn metadata_start(bytes: &[u8]) -> Option<usize> {
     is_first.then_some(at + METADATA.len())
 }
 
-fn fields_of(kind: &Kind, object: &Value) -> Box<[(SmolStr, SmolStr)]> {
-    let further = kind.fields(object).into_iter().filter(|(name, _)| name != NAME && name != NAMESPACE);
-    further.map(|(name, value)| (name, value.into())).collect()
+fn fields_of(kind: &Kind, object: &Value) -> Fields {
+    Fields::new(kind.fields(object).into_iter().filter(|(name, _)| name != NAME && name != NAMESPACE))
 }
 
 fn labels_of(metadata: &Value) -> BTreeMap<String, String> {

@@ -18,8 +18,8 @@ pub(super) struct OwnWrites {
 
 impl OwnWrites {
     pub fn add(&mut self, object: CachedObject) {
-        self.bytes += object.bytes.len();
-        self.bytes -= self.objects.insert(object.key(), object).map_or(0, |replaced| replaced.bytes.len());
+        self.bytes += object.size();
+        self.bytes -= self.objects.insert(object.key(), object).map_or(0, |replaced| replaced.size());
         // Failed writes have no event, and leave only this way.
         if self.bytes > OWN_WRITES_BYTES {
             *self = Self::default();
@@ -27,11 +27,9 @@ impl OwnWrites {
     }
 
     pub fn take(&mut self, key: &str, stored: &Bytes, revision: u64) -> Option<CachedObject> {
-        let mut object = self.objects.remove(key)?;
-        self.bytes -= object.bytes.len();
-        object.revision = revision;
-        // The writer's buffer has spare capacity.
-        (std::mem::replace(&mut object.bytes, stored.clone()) == *stored).then_some(object)
+        let object = self.objects.remove(key)?;
+        self.bytes -= object.size();
+        object.confirmed(stored, revision)
     }
 }
 
@@ -49,7 +47,10 @@ mod tests {
         let mut writes = OwnWrites::default();
         for (stored, revision) in [("ours", Some(7)), ("another server's", None)] {
             writes.add(object(1, "ours"));
-            assert_eq!(writes.take("1", &object(1, stored).bytes, 7).map(|object| object.revision), revision);
+            assert_eq!(
+                writes.take("1", &object(1, stored).json(), 7).map(|object| object.revision),
+                revision
+            );
         }
         (0..10).for_each(|name| writes.add(object(name, &"x".repeat(OWN_WRITES_BYTES / 4))));
         assert!(writes.objects.len() < 4);

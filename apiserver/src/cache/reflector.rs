@@ -113,6 +113,7 @@ impl Reflector {
 
     /// Replaces the whole content by that of one revision.
     async fn fill(&mut self) -> Result<(), StoreError> {
+        self.cache.load_early(&self.store).await.map_err(|error| StoreError::Other(error.to_string()))?;
         let prefix = self.store.prefix().to_owned();
         let resources = self.cache.resources().clone();
         let mut snapshots: HashMap<SmolStr, Snapshot> = HashMap::new();
@@ -126,12 +127,14 @@ impl Reflector {
             if revision == 0 {
                 revision = page.revision;
             }
-            for kv in &page.kvs {
-                self.remember(kv);
-                if let Some((resource, _, key)) = locate(&resources, self.store.prefix(), &kv.key) {
-                    put(snapshots.entry(resource.prefix.clone()).or_default(), resource, key, kv);
+            balsa_base::blocking::in_place(|| {
+                for kv in &page.kvs {
+                    self.remember(kv);
+                    if let Some((resource, _, key)) = locate(&resources, self.store.prefix(), &kv.key) {
+                        put(snapshots.entry(resource.prefix.clone()).or_default(), resource, key, kv);
+                    }
                 }
-            }
+            });
             match page.kvs.last() {
                 Some(last) if page.more => {
                     start = last.key.to_vec();
@@ -359,11 +362,12 @@ pub(super) fn put(
     let own = resource.own_writes.lock().take(&key, &value, kv.mod_revision as u64);
     let decode = || CachedObject::decode(&resource.kind, value.clone(), kv.mod_revision as u64);
     debug_assert!(
-        own.is_none() || decode().is_ok_and(|read| read.bytes == value),
+        own.is_none() || decode().is_ok_and(|read| read.is_stored_as(&value)),
         "other servers would read {value:?} differently"
     );
     match own.map_or_else(decode, Ok) {
-        Ok(object) => {
+        Ok(mut object) => {
+            resource.pack(&mut object, &key, &snapshot.objects);
             let object = Arc::new(object);
             snapshot.unreadable.remove(&key);
             let previous = snapshot.objects.insert(key, object.clone());

@@ -57,7 +57,7 @@ impl Snapshot {
 
     /// One object has taken the place of another.
     pub(super) fn count_bytes(&mut self, old: Option<&CachedObject>, new: Option<&CachedObject>) {
-        let bytes = |object: Option<&CachedObject>| object.map_or(0, |object| object.bytes.len() as u64);
+        let bytes = |object: Option<&CachedObject>| object.map_or(0, |object| object.size() as u64);
         self.bytes = (self.bytes + bytes(new)).saturating_sub(bytes(old));
     }
 
@@ -93,6 +93,7 @@ pub struct Size {
 
 pub struct ResourceCache {
     pub(super) own_writes: parking_lot::Mutex<super::own_writes::OwnWrites>,
+    packer: Option<Mutex<super::packing::Packer>>,
     pub prefix: SmolStr,
     /// The kind whose hooks read stored objects.
     pub kind: Arc<Kind>,
@@ -114,6 +115,7 @@ impl ResourceCache {
     pub fn new(prefix: &str, kind: Arc<Kind>) -> ResourceCache {
         ResourceCache {
             own_writes: Default::default(),
+            packer: None,
             prefix: SmolStr::new(prefix),
             kind,
             snapshot: ArcSwap::from_pointee(Snapshot::default()),
@@ -122,6 +124,34 @@ impl ResourceCache {
             events: AtomicU64::new(0),
             successor: OnceLock::new(),
         }
+    }
+
+    /// Secrets are never packed: a deleted one would stay in memory as a model.
+    pub(super) fn packing(self, packs: bool) -> ResourceCache {
+        ResourceCache { packer: (packs && !self.kind.is("", "secrets")).then(Mutex::default), ..self }
+    }
+
+    /// Call this before the object enters `objects`.
+    pub(super) fn pack(&self, object: &mut CachedObject, key: &str, objects: &Objects) {
+        let Some(packer) = &self.packer else { return };
+        let near =
+            [objects.get_prev(key), objects.range::<_, str>((Bound::Excluded(key), Bound::Unbounded)).next()];
+        object.pack(&mut packer.lock(), &near.map(|found| found.map(|(_, other)| other)));
+    }
+
+    /// The objects at a revision that the cache has passed, if the window reaches back to it.
+    pub(crate) fn snapshot_at(&self, revision: u64) -> Option<Snapshot> {
+        let (mut snapshot, later) = {
+            let window = &self.indexes.lock().window;
+            (Snapshot::clone(&self.snapshot.load()), window.all_from(window.position_after(revision).ok()?)?)
+        };
+        for event in later.iter().rev() {
+            match &event.previous {
+                Some(previous) => snapshot.objects.insert(previous.key(), previous.clone()),
+                None => snapshot.objects.remove(&event.object.key()),
+            };
+        }
+        self.successor.get().is_none().then_some(snapshot)
     }
 
     pub fn snapshot(&self) -> Arc<Snapshot> {

@@ -36,7 +36,7 @@ fn what_a_stock_server_stored_is_read() {
 fn what_this_server_stored_stays_as_it_is() {
     let stored = r#"{"apiVersion":"v1","kind":"Secret","metadata":{"name":"a"},"unknown":0}"#;
     let object = CachedObject::decode(kind_of("/registry/secrets/a/a"), stored.into(), 7).expect("an object");
-    assert_eq!(object.bytes, stored);
+    assert!(object.is_stored_as(stored.as_ref()));
 }
 
 #[test]

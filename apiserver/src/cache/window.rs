@@ -38,15 +38,13 @@ pub struct Event {
     pub object: Arc<CachedObject>,
     /// State before; None for `Added`.
     pub previous: Option<Arc<CachedObject>>,
-    /// The line of a JSON watch, made by the first watcher that needs it.
-    line: OnceLock<Bytes>,
-    /// The frame of a protobuf watch, likewise.
+    /// The frame of a protobuf watch, made by the first watcher that needs it.
     frame: OnceLock<Bytes>,
 }
 
 impl Event {
     pub fn new(kind: EventKind, object: Arc<CachedObject>, previous: Option<Arc<CachedObject>>) -> Event {
-        Event { kind, object, previous, line: OnceLock::new(), frame: OnceLock::new() }
+        Event { kind, object, previous, frame: OnceLock::new() }
     }
 
     pub fn revision(&self) -> u64 {
@@ -55,10 +53,7 @@ impl Event {
 
     /// `{"type":…,"object":…}` and a line feed, as seen by a watcher for whom the event is `kind`.
     pub fn json_line(&self, kind: EventKind) -> Bytes {
-        if kind != self.kind {
-            return watch_line(kind.word(), &self.object);
-        }
-        self.line.get_or_init(|| watch_line(kind.word(), &self.object)).clone()
+        watch_line(kind.word(), &self.object)
     }
 
     /// The same in protobuf.
@@ -72,16 +67,13 @@ impl Event {
         Ok(if kind == self.kind { self.frame.get_or_init(|| frame).clone() } else { frame })
     }
 
-    /// The object of the line: the same bytes, shared.
+    /// The object of the line.
     pub fn json_object(&self) -> Bytes {
-        let line = self.json_line(self.kind);
-        // `{"type":"` WORD `","object":` … `}\n`
-        let head = LINE_START.len() + self.kind.word().len() + LINE_OBJECT.len();
-        line.slice(head..line.len() - LINE_END.len())
+        self.object.json()
     }
 
     fn weight(&self) -> usize {
-        self.object.bytes.len()
+        self.object.size()
     }
 }
 
@@ -92,12 +84,16 @@ const LINE_END: &[u8] = b"}\n";
 /// One line of a JSON watch.
 pub fn watch_line(word: &str, object: &CachedObject) -> Bytes {
     let mut out = BytesMut::with_capacity(object.json_len() + 40);
+    write_watch_line(word, object, &mut out);
+    out.freeze()
+}
+
+pub(crate) fn write_watch_line(word: &str, object: &CachedObject, out: &mut BytesMut) {
     out.put_slice(LINE_START);
     out.put_slice(word.as_bytes());
     out.put_slice(LINE_OBJECT);
-    object.write_json(&mut out);
+    object.write_json(out);
     out.put_slice(LINE_END);
-    out.freeze()
 }
 
 /// Index of the next event to read; counts all events since the cache was made.

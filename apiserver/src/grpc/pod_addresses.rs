@@ -18,7 +18,8 @@ pub fn is_meant(target: &Target) -> bool {
 
 /// A pod that does not fit the types keeps its name alone, so that its old address is forgotten.
 pub fn json(pod: &CachedObject) -> Bytes {
-    let shown = serde_json::from_slice::<Shown>(&pod.bytes).and_then(|shown| serde_json::to_vec(&shown));
+    let stored = pod.stored();
+    let shown = serde_json::from_slice::<Shown>(&stored).and_then(|shown| serde_json::to_vec(&shown));
     let bare = |_| {
         serde_json::json!({ "metadata": { "namespace": pod.namespace, "name": pod.name } })
             .to_string()

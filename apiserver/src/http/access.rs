@@ -15,8 +15,9 @@ use super::extension::Extension;
 use super::{audited, origin};
 use crate::audit::{Arrival, AuditContext};
 use crate::authn;
+use crate::limits;
 use crate::pipeline::Api;
-use crate::request::{RequestInfo, User};
+use crate::request::{ANONYMOUS, GROUP_MASTERS, RequestInfo, User};
 
 pub(super) const STARTING: &str = "the API server has not loaded its state from the store yet; try again";
 
@@ -59,6 +60,9 @@ impl Access {
         info: &RequestInfo,
         audit: Option<&AuditContext>,
     ) -> Result<User, ApiError> {
+        if !api.cache.is_filled() {
+            Box::pin(wait_until_decidable(api, &caller, info)).await?;
+        }
         // Read first: the cache may fill between a refusal and this look at it.
         let knows_roles = api.cache.is_filled();
         let refusal = |error: ApiError| if error.code() == 403 && !knows_roles { starting() } else { error };
@@ -80,6 +84,26 @@ impl Access {
     fn check_withdrawn(&self, user: &User) -> Result<(), ApiError> {
         self.extension.as_ref().map_or(Ok(()), |extension| extension.admit(user))
     }
+}
+
+/// Without the cache, admission would skip webhooks and quotas, and take every namespace for absent.
+async fn wait_until_decidable(api: &Api, caller: &User, info: &RequestInfo) -> Result<(), ApiError> {
+    let is_read = matches!(info.verb.as_str(), "get" | "list" | "watch");
+    let is_renewal = info.api_group == "coordination.k8s.io"
+        && info.resource == "leases"
+        && matches!(info.verb.as_str(), "get" | "update");
+    if !info.is_resource_request
+        || (is_read && caller.in_group(GROUP_MASTERS))
+        || (is_renewal && api.cache.has_only_early_kinds())
+    {
+        return Ok(());
+    }
+    if is_renewal || caller.name == ANONYMOUS {
+        return Err(starting());
+    }
+    let patience = if info.verb == "watch" { limits::STARTING_WATCH_WAIT } else { limits::FRESHNESS_TIMEOUT };
+    let filled = api.draining.run_until_cancelled(api.cache.wait_filled());
+    tokio::time::timeout(patience, filled).await.ok().flatten().ok_or_else(starting)
 }
 
 async fn impersonate(
@@ -115,6 +139,50 @@ mod tests {
     use super::*;
     use crate::http::resource::served_kind;
     use crate::without_store;
+
+    #[tokio::test]
+    async fn a_large_cluster_renews_leases_while_its_cache_fills_and_admits_nothing_else() {
+        let directory = tempfile::tempdir().unwrap();
+        let api = without_store::api_on(directory.path(), (crate::storage::fake::FakeEtcd::start().await)());
+        let take = (0..limits::FILL_PAGE_KEYS)
+            .map(|number| (format!("/registry/other/{number}"), "".into()))
+            .collect();
+        let binding = r#"{"kind":"ClusterRoleBinding","metadata":{"name":"a"},"roleRef":{"kind":"ClusterRole","name":"a"},"subjects":[{"kind":"User","name":"a"}]}"#;
+        let role = r#"{"kind":"ClusterRole","metadata":{"name":"a"},"rules":[{"apiGroups":["*"],"resources":["*"],"verbs":["*"]}]}"#;
+        api.store
+            .create("/registry/clusterrolebindings/a", binding.into(), false, &Default::default())
+            .await
+            .unwrap();
+        api.store
+            .create(
+                "/registry/clusterroles/a",
+                role.into(),
+                false,
+                &crate::storage::Claims { take, ..Default::default() },
+            )
+            .await
+            .unwrap();
+        api.cache.load_early(&api.store).await.unwrap();
+        tokio::time::pause();
+        let (user, lease) = (
+            |name: &str| User { name: name.to_owned(), ..User::default() },
+            "/apis/coordination.k8s.io/v1/namespaces/a/leases/a",
+        );
+        for (user, method, path, code) in [
+            (user("a"), "PUT", lease, 200),
+            (user("b"), "PUT", lease, 503),
+            (user("a"), "DELETE", lease, 503),
+            (user("a"), "GET", "/api/v1/namespaces/a/secrets/a", 503),
+            (User::apiserver(), "POST", "/api/v1/namespaces/a/pods", 503),
+        ] {
+            let decided = Access::default()
+                .authorize(&api, user, &HeaderMap::new(), &RequestInfo::parse(method, path, ""), None)
+                .await;
+            assert_eq!(decided.map_or_else(|error| error.code(), |_| 200), code, "{method} {path}");
+        }
+        let parameter = crate::cache::core_object(&api.cache, "configmaps", "a", "a");
+        assert_eq!(parameter.unwrap_err().code(), 503);
+    }
 
     #[tokio::test]
     async fn what_is_not_loaded_yet_is_neither_absent_nor_refused() {

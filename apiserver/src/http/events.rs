@@ -1,6 +1,6 @@
 //! Watch events to bytes: lines of JSON, or frames of protobuf.
 //!
-//! The bytes of an event are made once for all watchers that see the object itself; other views are made for each watcher.
+//! JSON is copied from the cache. The frame of an event is made once for all watchers that see the object itself; other views are made for each watcher.
 
 use std::sync::Arc;
 
@@ -54,7 +54,7 @@ impl Events {
                 let plain = self.wanted.view == View::Object && self.kind.is_working_form();
                 if plain && (*kind != EventKind::Deleted || event.kind == EventKind::Deleted) {
                     match &self.form {
-                        None => out.put_slice(&event.json_line(*kind)),
+                        None => crate::cache::window::write_watch_line(kind.word(), &event.object, out),
                         Some(form) => out.put_slice(&event.frame(*kind, form)?),
                     }
                 } else if let Some(object) = given.object() {

@@ -6,12 +6,13 @@ use balsa_kinds::kinds::Kind;
 use balsa_schema::error::ApiError;
 use balsa_schema::protobuf::Form;
 use bytes::{BufMut, BytesMut};
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{TryStreamExt, stream};
 use http::StatusCode;
 use serde_json::{Value, json};
 
 use super::render;
-use crate::body::{self, Answer, BoxError, Part};
+use crate::body::{self, Answer, BoxError};
+use crate::cache::kept_item::KeptItem;
 use crate::cache::{CachedObject, encode};
 use crate::limits;
 use crate::negotiate::{Encoding, View, Wanted};
@@ -58,30 +59,26 @@ impl Items {
             "{{\"kind\":\"{list_kind}\",\"apiVersion\":\"{api_version}\",\"metadata\":{metadata},\"items\":["
         );
         let size = head.len() + 2 + json_size(&objects);
-        let parts = self.json_parts(head, objects);
+        let last = objects.len().saturating_sub(1);
+        let write = move |index, object: &CachedObject, out: &mut BytesMut| {
+            self.write_json(object, out);
+            if index < last {
+                out.put_u8(b',');
+            }
+        };
+        let chunks = chunks(head.as_bytes().into(), objects, write, b"]}");
         if size <= limits::LIST_CHUNK_BYTES || encoding == Encoding::Yaml {
-            let mut out = BytesMut::with_capacity(size);
-            parts.for_each(|part| part(&mut out));
-            let json = out.freeze();
+            let json = chunks
+                .reduce(|mut all, chunk| {
+                    all.unsplit(chunk);
+                    all
+                })
+                .unwrap_or_default()
+                .freeze();
             let content = if encoding == Encoding::Yaml { render::to_yaml(&json)?.into() } else { json };
             return Ok(body::respond(StatusCode::OK, encoding.media_type(), content));
         }
-        Ok(squeezed(body::streamed(encoding.media_type(), body::chunked(parts)), size, gzip))
-    }
-
-    fn json_parts(self, head: String, objects: Vec<Arc<CachedObject>>) -> impl Iterator<Item = Part> + Send {
-        let start: Part = Box::new(move |out| out.put_slice(head.as_bytes()));
-        let end: Part = Box::new(|out| out.put_slice(b"]}"));
-        let objects = objects.into_iter().enumerate().map(move |(index, object)| -> Part {
-            let items = self.clone();
-            Box::new(move |out| {
-                if index > 0 {
-                    out.put_u8(b',');
-                }
-                items.write_json(&object, out);
-            })
-        });
-        std::iter::once(start).chain(objects).chain(std::iter::once(end))
+        Ok(squeezed(body::streamed(encoding.media_type(), streamed(chunks)), size, gzip))
     }
 
     fn write_json(&self, object: &CachedObject, out: &mut BytesMut) {
@@ -131,11 +128,10 @@ impl Items {
         let chunks = stream::once(async move {
             let items_bytes = self.measure(&form, &objects).await?;
             let head = form.list_head(&list_kind, metadata.as_bytes(), items_bytes)?;
-            let parts = objects.into_iter().map(move |object| -> Part {
-                let (items, form) = (self.clone(), form.clone());
-                Box::new(move |out| items.write_item(&form, &object, out).expect("it has been measured"))
-            });
-            Ok::<_, BoxError>(stream::iter([Ok(head.freeze())]).chain(body::chunked(parts)))
+            let write = move |_, object: &CachedObject, out: &mut BytesMut| {
+                self.write_item(&form, object, out).expect("it has been measured")
+            };
+            Ok::<_, BoxError>(streamed(chunks(head, objects, write, b"")))
         });
         Ok(squeezed(body::streamed(Encoding::Protobuf.media_type(), chunks.try_flatten()), size, gzip))
     }
@@ -143,34 +139,77 @@ impl Items {
     async fn measure(&self, form: &Form, objects: &[Arc<CachedObject>]) -> Result<usize, ApiError> {
         /// Objects measured before others have their turn.
         const AT_A_TIME: usize = 32;
-        // The length of another form is not that of the object.
-        let remembers = self.wanted.view == View::Object && self.kind.is_working_form();
+        let remembers = self.is_as_cached();
         let (mut total, mut scratch) = (0, BytesMut::new());
-        for some in objects.chunks(AT_A_TIME) {
-            for object in some {
-                if let Some(known) = object.item_bytes.get().filter(|_| remembers) {
-                    total += known;
-                    continue;
-                }
-                scratch.clear();
-                self.write_item(form, object, &mut scratch)?;
-                total += scratch.len();
-                if remembers {
-                    object.item_bytes.get_or_init(|| scratch.len());
+        let mut measured = 0;
+        for object in objects {
+            if let Some(known) = object.item_bytes.get().filter(|_| remembers) {
+                total += known;
+                continue;
+            }
+            scratch.clear();
+            self.write_item(form, object, &mut scratch)?;
+            total += scratch.len();
+            if remembers {
+                object.item_bytes.get_or_init(|| scratch.len());
+                if let Some(item) = KeptItem::new(&scratch) {
+                    object.item.get_or_init(|| item);
                 }
             }
-            tokio::task::yield_now().await;
+            measured += 1;
+            if measured % AT_A_TIME == 0 {
+                tokio::task::yield_now().await;
+            }
         }
         Ok(total)
     }
 
+    fn is_as_cached(&self) -> bool {
+        self.wanted.view == View::Object && self.kind.is_working_form()
+    }
+
     fn write_item(&self, form: &Form, object: &CachedObject, out: &mut BytesMut) -> Result<(), ApiError> {
+        if let Some(item) = object.item.get().filter(|_| self.is_as_cached()) {
+            out.put_slice(&item.bytes);
+            return Ok(());
+        }
         let json = match self.wanted.view {
             View::Metadata => render::metadata_json(self.wanted.meta_version, object),
             View::Object | View::Table(_) => render::object_json(&self.kind, object),
         };
         Ok(form.write_item(&json, out)?)
     }
+}
+
+/// Writes each chunk when it is asked for.
+fn chunks(
+    head: BytesMut,
+    objects: Vec<Arc<CachedObject>>,
+    write: impl Fn(usize, &CachedObject, &mut BytesMut) + Send,
+    tail: &'static [u8],
+) -> impl Iterator<Item = BytesMut> + Send {
+    let (mut next, mut objects) = (Some(head), objects.into_iter().enumerate().peekable());
+    std::iter::from_fn(move || {
+        let mut chunk = next.take()?;
+        let each = objects.peek().map_or(0, |(_, object)| object.json_len() + 1);
+        chunk.reserve((each * objects.len()).min(limits::LIST_CHUNK_BYTES + each));
+        while chunk.len() < limits::LIST_CHUNK_BYTES
+            && let Some((index, object)) = objects.next()
+        {
+            write(index, &object, &mut chunk);
+        }
+        match objects.peek() {
+            Some(_) => next = Some(BytesMut::new()),
+            None => chunk.put_slice(tail),
+        }
+        Some(chunk)
+    })
+}
+
+fn streamed(
+    chunks: impl Iterator<Item = BytesMut>,
+) -> impl futures::Stream<Item = Result<bytes::Bytes, BoxError>> {
+    stream::iter(chunks.map(|chunk| Ok(chunk.freeze())))
 }
 
 /// Upper bound of what the objects take in JSON.

@@ -123,12 +123,15 @@ pub fn object_value(kind: &Kind, object: &CachedObject) -> Value {
 
 /// `PartialObjectMetadata`: copies the text of `metadata` without looking into it.
 pub fn metadata_json(api_version: &str, object: &CachedObject) -> Bytes {
-    let metadata = object.metadata_text();
+    object.read_metadata(|metadata| partial_object(api_version, metadata, object.revision))
+}
+
+fn partial_object(api_version: &str, metadata: &str, revision: u64) -> Bytes {
     let mut out = BytesMut::with_capacity(metadata.len() + 128);
     out.put_slice(b"{\"kind\":\"PartialObjectMetadata\",\"apiVersion\":\"");
     out.put_slice(api_version.as_bytes());
     out.put_slice(b"\",\"metadata\":{");
-    out.put_slice(format!("\"resourceVersion\":\"{}\"", object.revision).as_bytes());
+    out.put_slice(format!("\"resourceVersion\":\"{revision}\"").as_bytes());
     let members = &metadata[1..];
     if !members.trim_start().starts_with('}') {
         out.put_u8(b',');

@@ -215,6 +215,9 @@ impl Stream {
                 break;
             }
             self.watcher.convert(&self.cache, &self.kind, &mut batch).await?;
+            if let Some(first) = batch.first().and_then(Given::object) {
+                out.reserve((batch.len() * (first.json_len() + 32)).min(limits::LIST_CHUNK_BYTES));
+            }
             self.given.extend(batch.drain(..));
         }
         self.has_more = false;

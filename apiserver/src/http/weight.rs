@@ -39,7 +39,7 @@ pub(crate) fn is_large(api: &Api, kind: &Kind, info: &RequestInfo, body: &[u8], 
         Format::JsonPatch => true,
     };
     let namespace = if kind.namespaced { info.namespace.as_str() } else { "" };
-    let size = |object: &Arc<CachedObject>| object.bytes.len();
+    let size = |object: &Arc<CachedObject>| object.size();
     let stored_bytes = match (info.verb.as_str(), info.subresource.as_str()) {
         // Reads copy stored bytes, unless `is_large_answer` says otherwise.
         ("get", "" | "status") | ("list" | "watch", _) => None,
@@ -52,7 +52,7 @@ pub(crate) fn is_large(api: &Api, kind: &Kind, info: &RequestInfo, body: &[u8], 
 /// Whether the answer means parsing all these objects at once. JSON is copied as it is stored, and lists in protobuf are
 /// converted a chunk at a time.
 pub(super) fn is_large_answer(wanted: Wanted, objects: &[Arc<CachedObject>]) -> bool {
-    let mut sizes = objects.iter().map(|object| object.bytes.len());
+    let mut sizes = objects.iter().map(|object| object.size());
     match (wanted.view, wanted.encoding) {
         (View::Table(_), _) | (_, Encoding::Yaml) => sizes.sum::<usize>() >= LARGE_WORK_BYTES,
         (_, Encoding::Protobuf) => sizes.any(|size| size >= LARGE_WORK_BYTES),

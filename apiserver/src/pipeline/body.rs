@@ -30,6 +30,18 @@ pub fn recheck(
     Ok((object, warnings))
 }
 
+/// Like [`recheck`], but trusts what is as in `old`. `None` if the object is invalid.
+pub(crate) fn recheck_changes(
+    kind: &Kind,
+    patched: Value,
+    old: &Value,
+    validation: FieldValidation,
+) -> Option<(Value, Vec<String>)> {
+    let Decoded { object, mut warnings } = decode::changed(kind.into(), patched, old, validation)?;
+    warnings.extend((kind.hooks.warnings)(&object));
+    Some((object, warnings))
+}
+
 /// The bodies of subresources, which have kinds of their own.
 const PLAIN: &[Gvk<'static>] = &[
     Gvk::new("", "v1", "Binding"),

@@ -309,7 +309,7 @@ impl<'a> Change<'a> {
         let prefix = self.target.kind.prefix().unwrap_or_default();
         let key = api.store.key(prefix, &self.target.namespace, &self.target.name);
         // A write that changes nothing still renews an old encoding or key: storage migration relies on that.
-        let is_same = bytes == base.bytes && !base.has_stale_encoding && !nothing_left_to_wait_for(new);
+        let is_same = base.is_stored_as(&bytes) && !base.has_stale_encoding && !nothing_left_to_wait_for(new);
         if is_same && (self.writer.dry_run || !api.store.is_stale(&key).await?) {
             return Ok(base.clone());
         }

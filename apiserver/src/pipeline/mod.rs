@@ -243,7 +243,7 @@ impl Api {
         let Some(stored) = found else { return Ok(None) };
         // The cache has mostly parsed these very bytes already.
         match self.cached(target) {
-            Some(cached) if cached.revision == stored.revision && cached.bytes == stored.bytes => {
+            Some(cached) if cached.revision == stored.revision && cached.is_stored_as(&stored.bytes) => {
                 Ok(Some(cached))
             }
             _ => decode(target, stored.bytes, stored.revision).map(Some),

@@ -48,7 +48,10 @@ pub async fn serve(
                 connection.heard();
                 request.extensions_mut().insert(connection.clone());
                 let (front, peer, head) = (front.clone(), peer.clone(), Head::of(&request));
-                async move { Ok::<_, Infallible>(head.trim(front.answer(request, peer, client).await)) }
+                // Boxed, or a watch would keep the memory of this future for as long as it lasts.
+                Box::pin(
+                    async move { Ok::<_, Infallible>(head.trim(front.answer(request, peer, client).await)) },
+                )
             });
             let builder = builder(streams);
             let connection = builder.serve_connection_with_upgrades(TokioIo::new(stream), service);

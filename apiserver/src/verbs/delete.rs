@@ -119,7 +119,7 @@ async fn step(
         return Ok(Deleted { object: Arc::new(object), gone: true });
     }
     let bytes = encode::stored(&marked);
-    if bytes == base.bytes {
+    if base.is_stored_as(&bytes) {
         return Ok(Deleted { object: base.clone(), gone: false });
     }
     let revision = if writer.dry_run {

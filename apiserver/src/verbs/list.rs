@@ -1,7 +1,7 @@
 //! List: one consistent revision, in pages, from the cache's snapshot.
 //!
 //! A first page comes from the newest snapshot. A later page must show the revision of the first: the snapshot
-//! serves it while the resource has not changed since, and etcd's history otherwise. When that is compacted the
+//! serves it while the window has all changes since, and etcd's history otherwise. When that is compacted the
 //! client gets 410 with a token that goes on at the newest revision (`inconsistent continue`).
 
 use std::sync::Arc;
@@ -178,6 +178,9 @@ async fn at_revision(
     {
         let snapshot = resource.snapshot();
         if snapshot.last_change <= revision {
+            return page(&snapshot, revision, selection, options.limit, after);
+        }
+        if let Some(snapshot) = after.and_then(|_| resource.snapshot_at(revision)) {
             return page(&snapshot, revision, selection, options.limit, after);
         }
     }

@@ -17,3 +17,6 @@ pub mod scale;
 pub mod select;
 pub mod update;
 pub mod watch;
+
+#[cfg(test)]
+mod cost_test;

@@ -1,5 +1,6 @@
 //! Patch: JSON patch, merge patch and strategic merge patch as a read-modify-write; apply has its own file.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use balsa_cel as cel;
@@ -39,7 +40,7 @@ pub async fn patch(
     let warnings = parking_lot::Mutex::new(Vec::new());
     let modify = |base: &CachedObject, old: &Value| {
         let work = || patched(target, patch, base, old);
-        let is_large = patch.body.len() + base.bytes.len() > limits::PATCH_INLINE_BYTES;
+        let is_large = patch.body.len() + base.size() > limits::PATCH_INLINE_BYTES;
         let (new, texts) = if is_large { cel::aside(work) } else { work() }?;
         *warnings.lock() = texts;
         Ok(new)
@@ -66,15 +67,21 @@ fn patched(
     old: &Value,
 ) -> Result<(Value, Vec<String>), ApiError> {
     let kind = &target.kind;
-    let mut served = old.clone();
-    kind.from_hub(&mut served);
+    let mut served = Cow::Borrowed(old);
+    if !kind.is_working_form() {
+        kind.from_hub(served.to_mut());
+    }
     let raw = apply_to(kind, patch, &served)?;
     refuse_another_type(patch, &raw, &served, kind.custom.is_some())?;
-    let (mut new, warnings) =
-        body::recheck(kind, raw, patch.validation).map_err(|error| match patch.patch_type {
-            PatchType::Strategic => balsa_schema::decode::as_strategic(error),
-            PatchType::Json | PatchType::Merge => error,
-        })?;
+    let checked = match body::recheck_changes(kind, raw, &served, patch.validation) {
+        Some(checked) => Ok(checked),
+        // The error quotes the whole object.
+        None => body::recheck(kind, apply_to(kind, patch, &served)?, patch.validation),
+    };
+    let (mut new, warnings) = checked.map_err(|error| match patch.patch_type {
+        PatchType::Strategic => balsa_schema::decode::as_strategic(error),
+        PatchType::Json | PatchType::Merge => error,
+    })?;
     finish(target, &mut new, base)?;
     Ok((new, warnings))
 }

@@ -193,15 +193,10 @@ impl Subscription {
 
     fn event(&self, kind: &Kind, given: &Given) -> Option<pb::WatchEvent> {
         let object = given.object()?;
-        let json = match (self.form, given) {
-            (Form::Whole, Given::Event(seen_as, event))
-                if kind.is_working_form() && *seen_as == event.kind =>
-            {
-                event.json_object()
-            }
-            (Form::Whole, _) => render::object_json(kind, &object),
-            (Form::Metadata, _) => render::metadata_json(META_V1, &object),
-            (Form::PodAddresses, _) => pod_addresses::json(&object),
+        let json = match self.form {
+            Form::Whole => render::object_json(kind, &object),
+            Form::Metadata => render::metadata_json(META_V1, &object),
+            Form::PodAddresses => pod_addresses::json(&object),
         };
         let r#type = match given.kind() {
             EventKind::Added => pb::watch_event::Type::Added,
