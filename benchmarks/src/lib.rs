@@ -15,6 +15,7 @@ pub mod spread;
 pub mod store;
 
 mod connection;
+mod endpoint_probe;
 mod objects;
 mod requests;
 mod servers;

@@ -154,7 +154,7 @@ fn render(row: &Row, floor: &[Sample]) -> String {
     let work = if cpu.0 > 0.0 { format!("{:.2}", cpu.1 / cpu.0) } else { String::new() };
     let floor = match floor {
         [] => String::new(),
-        _ => format!("{:.0}, {:.2}", of(floor, |s| s.cpu_us).median(), of(floor, |s| s.p50_ms).median()),
+        _ => format!("{:.1}, {:.2}", of(floor, |s| s.cpu_us).median(), of(floor, |s| s.p50_ms).median()),
     };
     let mut cpu = if cpu.0 > 0.0 { both(cpu, 0) } else { String::new() };
     let client = pair(|s| s.client_cpu_us).0;

@@ -69,10 +69,7 @@ impl Side {
         let pki = Pki::ensure(&dir.join("pki"), &options).context("make certificates")?;
         let (endpoint, peer) =
             (format!("http://127.0.0.1:{}", port + 1), format!("http://127.0.0.1:{}", port + 2));
-        store.arg("--data-dir").arg(dir.join("store"));
-        store.args(["--name", "one", "--initial-cluster", &format!("one={peer}")]);
-        store.args(["--listen-client-urls", &endpoint, "--advertise-client-urls", &endpoint]);
-        store.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
+        member_flags(&mut store, &dir.join("store"), ["one", &endpoint, &peer], &format!("one={peer}"));
         let started = Instant::now();
         let (store, store_command) = (Process::start(&mut store, &dir.join("store.log"))?, store);
         // After a refused connection, a gRPC client waits for a second.
@@ -124,10 +121,63 @@ impl Side {
 
     /// Starts a scheduler or controller manager on this server as the user `system:NAME`, without a limit on its requests.
     pub fn start_component(&self, name: &str, mut command: Command) -> Result<Process> {
-        let kubeconfig = self.kubeconfig(name, &[])?;
-        command.arg("--kubeconfig").arg(kubeconfig).args(["--secure-port=0", "--leader-elect=false"]);
-        command.arg("--kube-api-qps=-1");
-        Process::start(&mut command, &self.dir.join(format!("{name}.log")))
+        self.connect_component(name, &mut command)?;
+        Process::start(command.arg("--leader-elect=false"), &self.dir.join(format!("{name}.log")))
+    }
+
+    pub fn connect_component(&self, name: &str, command: &mut Command) -> Result<()> {
+        command
+            .arg("--kubeconfig")
+            .arg(self.kubeconfig(name, &[])?)
+            .args(["--secure-port=0", "--kube-api-qps=-1"]);
+        Ok(())
+    }
+
+    /// Adds two members to Balsa's store. The API server uses them from its next start on.
+    pub fn add_members(&mut self) -> Result<[Process; 2]> {
+        let url = |offset: u16| format!("http://127.0.0.1:{}", self.port + offset);
+        let ask = |words: &[&str]| {
+            wait::poll(Duration::from_secs(1), "the members change", 10 * PATIENCE, || {
+                process::output(
+                    Command::new(binary("balsactl")?).args(["--endpoints", &url(1), "member"]).args(words),
+                )
+            })
+        };
+        let mut members = format!("one={}", url(2));
+        let mut add = |name: &str, offset: u16| -> Result<Process> {
+            let (endpoint, peer) = (url(offset), url(offset + 1));
+            let added = ask(&["add", name, "--learner", "--peer-urls", &peer])?;
+            members += &format!(",{name}={peer}");
+            let mut store = balsa("store")?;
+            member_flags(&mut store, &self.dir.join(name), [name, &endpoint, &peer], &members);
+            let member = Process::start(
+                store.arg("--initial-cluster-state=existing"),
+                &self.dir.join(format!("{name}.log")),
+            )?;
+            ask(&["promote", added.split_whitespace().nth(1).context("no member id")?]).map(|_| member)
+        };
+        let added = [add("two", 3)?, add("three", 5)?];
+        self.server_command.args(["--etcd-servers", &[3, 5].map(url).join(",")]);
+        Ok(added)
+    }
+
+    /// Kills the first member, which must lead, and starts it again after `outage`.
+    pub fn kill_leader(&mut self, outage: impl FnOnce() -> Result<()>) -> Result<()> {
+        let metrics = process::output(Command::new("curl").args([
+            "-sSf",
+            "--noproxy",
+            "*",
+            &(self.store_url() + "/metrics"),
+        ]))?;
+        ensure!(metrics.contains("\netcd_server_is_leader 1"), "the first member no longer leads");
+        self.store.kill_nine()?;
+        outage()?;
+        self.store = Process::start(&mut self.store_command, &self.dir.join("store.log"))?;
+        Ok(())
+    }
+
+    pub fn pki(&self) -> &Pki {
+        &self.pki
     }
 
     /// Stops the API server for the time of `work`.
@@ -171,8 +221,23 @@ impl Side {
     }
 }
 
+fn member_flags(store: &mut Command, data: &Path, [name, endpoint, peer]: [&str; 3], members: &str) {
+    store.arg("--data-dir").arg(data).args([
+        "--name",
+        name,
+        "--initial-cluster",
+        members,
+        "--quota-backend-bytes=8589934592",
+    ]);
+    store.args(["--listen-client-urls", endpoint, "--advertise-client-urls", endpoint]);
+    store.args(["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer]);
+}
+
 fn wait_until_ready(server: &Process, access: &Access, runtime: &Runtime) -> Result<()> {
-    wait::poll(POLL_INTERVAL, "the API server is ready", PATIENCE, || {
+    let began = Instant::now();
+    wait::poll(POLL_INTERVAL, "the API server is ready", 10 * PATIENCE, || {
+        // Each attempt costs the server a handshake.
+        std::thread::sleep(began.elapsed() / 100);
         runtime.block_on(async {
             let mut connection = Connection::open(access).await?;
             let answer = connection.ask("GET", "/readyz", "", "").await?;

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use base64::prelude::*;
 use serde_json::json;
 
 use crate::connection::Write;
@@ -42,7 +43,8 @@ pub fn maps(namespace: &str) -> String {
 }
 
 fn config_map(name: &str) -> String {
-    let data = "x".repeat(DATA_BYTES);
+    // Random, so that neither the store nor the cache can compress it.
+    let data = BASE64_STANDARD.encode(rand::random::<[u8; DATA_BYTES / 4 * 3]>());
     format!(
         r#"{{"apiVersion":"v1","kind":"ConfigMap","metadata":{{"name":"{name}"}},"data":{{"a":"{data}"}}}}"#
     )
@@ -79,7 +81,13 @@ pub async fn fill(access: &Access) -> Result<()> {
 }
 
 /// One round: `clients` go on for `round`.
-pub async fn run(access: &Access, operation: Operation, clients: usize, round: Duration) -> Result<Sample> {
+pub async fn run(
+    access: &Access,
+    operation: Operation,
+    clients: usize,
+    round: Duration,
+    on_start: impl FnOnce(),
+) -> Result<Sample> {
     // Names that no round before this one had.
     let first = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64 * 1_000_000;
     let next = Arc::new(AtomicU64::new(first));
@@ -88,6 +96,7 @@ pub async fn run(access: &Access, operation: Operation, clients: usize, round: D
     for _ in 0..clients {
         connections.push(Connection::open(access).await?);
     }
+    on_start();
     let started = Instant::now();
     let workers = connections.into_iter().map(|mut connection| {
         let next = next.clone();

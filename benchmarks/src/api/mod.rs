@@ -2,6 +2,7 @@
 //!
 //! One member of the store each, JSON over TLS, fsync on; the servers and the clients share this machine.
 
+mod floor;
 mod load;
 mod watchers;
 
@@ -83,9 +84,17 @@ pub fn run(options: &Options) -> Result<()> {
     for side in [&ours, &theirs] {
         runtime.block_on(load::fill(&side.access))?;
     }
+    let floor = floor::Floor::start(&ours, dir.path(), &runtime)?;
     let wanted = |name: &str| options.only.as_ref().is_none_or(|part| name.contains(part.as_str()));
     for (name, work, aims) in LINES.into_iter().filter(|(name, ..)| wanted(name)) {
-        let measure = |side: &Side| measure(side, work, round, &runtime);
+        report.floor_of_next_row(vec![measure(
+            &floor.access,
+            || floor.cpu_seconds(),
+            work,
+            round,
+            &runtime,
+        )?]);
+        let measure = |side: &Side| measure(&side.access, || side.cpu_seconds(), work, round, &runtime);
         report.row(Row::in_turns(name, aims, rounds, [&ours, &theirs], measure)?);
     }
     let mut memory =
@@ -98,14 +107,24 @@ pub fn run(options: &Options) -> Result<()> {
     }
 }
 
-fn measure(side: &Side, work: Work, round: Duration, runtime: &Runtime) -> Result<Sample> {
-    let before = side.cpu_seconds();
+fn measure(
+    access: &crate::connection::Access,
+    cpu_seconds: impl Fn() -> f64,
+    work: Work,
+    round: Duration,
+    runtime: &Runtime,
+) -> Result<Sample> {
+    // Handshakes are not part of any row.
+    let mut before = 0.0;
+    let on_start = || before = cpu_seconds();
     let mut sample = runtime.block_on(async {
         match work {
-            Work::Requests(operation, clients) => load::run(&side.access, operation, clients, round).await,
-            Work::Watchers { writers } => watchers::run(&side.access, writers).await,
+            Work::Requests(operation, clients) => {
+                load::run(access, operation, clients, round, on_start).await
+            }
+            Work::Watchers { writers } => watchers::run(access, writers, on_start).await,
         }
     })?;
-    sample.cpu_us = (side.cpu_seconds() - before) * 1e6 / sample.operations.max(1) as f64;
+    sample.cpu_us = (cpu_seconds() - before) * 1e6 / sample.operations.max(1) as f64;
     Ok(sample)
 }

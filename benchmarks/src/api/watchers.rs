@@ -14,7 +14,7 @@ const WATCHERS: usize = 200;
 const CHANGES: usize = 500;
 
 /// Each of `writers` changes an object of its own, and all watchers hear of it. A latency is that of one delivery.
-pub async fn run(access: &Access, writers: usize) -> Result<Sample> {
+pub async fn run(access: &Access, writers: usize, on_start: impl FnOnce()) -> Result<Sample> {
     let mut writing = Vec::new();
     for number in 0..writers {
         let mut writer = Connection::open(access).await?;
@@ -32,6 +32,7 @@ pub async fn run(access: &Access, writers: usize) -> Result<Sample> {
         let connection = watch_after(access, revision).await?;
         hearing.push(tokio::spawn(hear(access.clone(), connection, each * writers, started)));
     }
+    on_start();
     let begun = Instant::now();
     let write = async |(number, mut writer): (usize, Connection)| {
         let path = format!("{}/m{number}", maps("watched"));

@@ -58,5 +58,7 @@ pub fn delete(cluster: &Cluster) -> Result<()> {
 }
 
 fn runs(pod: &Pod) -> bool {
-    pod.status.as_ref().is_some_and(|status| status.phase.as_deref() == Some("Running"))
+    pod.status.as_ref().is_some_and(|status| {
+        status.conditions.iter().flatten().any(|one| one.type_ == "Ready" && one.status == "True")
+    })
 }

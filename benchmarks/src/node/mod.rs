@@ -1,10 +1,11 @@
 //! Measures the cost of an idle node, of pod start-up and of probes.
 
 mod deployment;
+mod kubelet;
 mod readings;
 
 use std::thread::sleep;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use balsa_lab::{Cluster, usage};
@@ -20,17 +21,64 @@ pub struct Options {
     /// Use a tenth of the pods and of the time
     #[arg(long)]
     quick: bool,
+    /// Measure only this part
+    #[arg(long)]
+    only: Option<Part>,
+    /// The kubelet to compare with [default: built with Go]
+    #[arg(long, value_name = "PATH")]
+    stock: Option<std::path::PathBuf>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, clap::ValueEnum)]
+enum Part {
+    /// An idle machine, the start of pods, and probes
+    Pods,
+    /// A full node's start beside the kubelet
+    Kubelet,
+    /// Memory after 20 minutes of rollouts
+    Rollouts,
 }
 
 pub fn run(options: &Options) -> Result<()> {
     let (many, full, seconds) = if options.quick { (3, 11, 3) } else { (30, 110, 30) };
     let window = Duration::from_secs(seconds);
     println!("machine: {}\n\n| one node | | aim |\n|---|---|---|", usage::describe());
-    let cluster = &mut Cluster::start(&[])?;
-    idle(cluster, window)?;
-    one_pod(cluster)?;
-    many_pods(cluster, many)?;
-    probes(cluster, full, window)
+    let is_wanted = |part| options.only.is_none_or(|only| only == part);
+    if is_wanted(Part::Pods) {
+        let cluster = &mut Cluster::start(&[])?;
+        idle(cluster, window)?;
+        one_pod(cluster)?;
+        many_pods(cluster, many)?;
+        probes(cluster, full, window)?;
+    }
+    if is_wanted(Part::Kubelet) {
+        kubelet::compare(&crate::servers::given_or_built(&options.stock, "kubelet")?, full)?;
+    }
+    if is_wanted(Part::Rollouts) {
+        rollouts(&mut Cluster::start(&[])?, 40 * window)?;
+    }
+    Ok(())
+}
+
+/// Replaces ten pods every ten seconds.
+fn rollouts(cluster: &mut Cluster, length: Duration) -> Result<()> {
+    const EVERY: Duration = Duration::from_secs(10);
+    deployment::apply(cluster, 10, &Value::Null)?;
+    let (began, mut count) = (Instant::now(), 0);
+    while began.elapsed() < length {
+        cluster.kubectl_ok(&["rollout", "restart", "deployment/bench"])?;
+        sleep(EVERY);
+        cluster.kubectl_ok(&["rollout", "status", "deployment/bench", "--timeout=120s"])?;
+        count += 1;
+    }
+    cluster.kubectl_ok(&["scale", "deployment/bench", "--replicas=1"])?;
+    sleep(Duration::from_secs(90));
+    let (all, heap) = usage::together_mib(&cluster.pids()?);
+    println!(
+        "| memory with one pod, 90 s after {count} rollouts of ten pods, MiB | {all:.0}, of which {:.0} are the program's file | ≤ 124 |",
+        all - heap
+    );
+    Ok(())
 }
 
 fn idle(cluster: &mut Cluster, window: Duration) -> Result<()> {
@@ -38,10 +86,10 @@ fn idle(cluster: &mut Cluster, window: Duration) -> Result<()> {
     // The allocator returns freed memory within 10 s.
     sleep(window);
     let used = busy(cluster, window)?;
-    println!("| idle with 3 pods: {used} | ≤ 1 / ≤ 0.5 |");
+    println!("| idle with 3 pods: {used} | ≤ 0.7 / ≤ 0.5 |");
     let (all, heap) = usage::together_mib(&cluster.pids()?);
     println!(
-        "| … resident memory of balsa, MiB | {all:.0}, of which {:.0} are the program's file | ≤ 95 |",
+        "| … resident memory of balsa, MiB | {all:.0}, of which {:.0} are the program's file | ≤ 76 |",
         all - heap
     );
     deployment::delete(cluster)
@@ -64,7 +112,7 @@ fn one_pod(cluster: &Cluster) -> Result<()> {
         runtime.add(calls.iter().sum());
         deployment::delete(cluster)?;
     }
-    println!("| `kubectl apply` to Running, 1 pod, s | {all} | ≤ 0.3 |");
+    println!("| `kubectl apply` to Ready, 1 pod, s | {all} | ≤ 0.3 |");
     println!("| … kubectl and the controllers, until the pod is stored | {stored} | |");
     println!("| … the runtime, which creates sandbox and container | {runtime} | |");
     Ok(())
@@ -76,13 +124,13 @@ fn many_pods(cluster: &mut Cluster, pods: usize) -> Result<()> {
         let before = Cpu::read(cluster)?;
         all.add(deployment::apply(cluster, pods, &Value::Null)?.all_running);
         let used = Cpu::read(cluster)?.since(before);
-        balsa.add(used.balsa);
-        runtime.add(used.runtime);
+        balsa.add(used.balsa * 1e3 / pods as f64);
+        runtime.add(used.runtime * 1e3 / pods as f64);
         deployment::delete(cluster)?;
     }
-    println!("| `kubectl apply` to Running, {pods} pods, s | {all} | ≤ 2 |");
-    println!("| … CPU seconds of balsa, with its control plane | {balsa} | |");
-    println!("| … CPU seconds of containerd, shims, runc and CNI plugins, at least | {runtime} | |");
+    println!("| `kubectl apply` to Ready, {pods} pods, s | {all} | ≤ 2 |");
+    println!("| … CPU of balsa for each, with its control plane, ms | {balsa} | ≤ 15 |");
+    println!("| … the same of containerd, shims, runc and CNI plugins, at least | {runtime} | |");
     Ok(())
 }
 
@@ -112,5 +160,5 @@ fn busy(cluster: &mut Cluster, window: Duration) -> Result<String> {
     let used = Cpu::read(cluster)?.since(before);
     let [balsa, containerd] =
         [used.balsa, used.containerd].map(|seconds| 100.0 * seconds / window.as_secs_f64());
-    Ok(format!("balsa / containerd, % of a core | {balsa:.1} / {containerd:.1}"))
+    Ok(format!("balsa / containerd, % of a core | {balsa:.2} / {containerd:.1}"))
 }

@@ -8,7 +8,7 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 use crate::requests::PATIENCE;
-use crate::servers::{Program, Side, balsa, data_dir, given_or_built};
+use crate::servers::{Program, Side, balsa, data_dir};
 
 /// A fifth of the nodes has this prefix, and its own process.
 pub const FRAGILE: &str = "fragile";
@@ -18,21 +18,23 @@ pub struct Cluster {
     pub fragile: Process,
     steady: Process,
     components: [Process; 2],
+    commands: [(Command, &'static str); 2],
     pub side: Side,
-    _dir: TempDir,
+    dir: TempDir,
 }
 
 impl Cluster {
     pub fn start(program: Program, nodes: usize, runtime: &Runtime) -> Result<Self> {
-        let command = |ours, theirs| match program {
+        let command = |ours, theirs: &str| match &program {
             Program::Balsa => balsa(ours),
-            Program::Stock { .. } => given_or_built(&None, theirs).map(Command::new),
+            Program::Stock { server, .. } => Ok(Command::new(server.with_file_name(theirs))),
         };
         let (mut controllers, scheduler, dir) = (
             command("controllers", "kube-controller-manager")?,
             command("scheduler", "kube-scheduler")?,
             data_dir()?,
         );
+        let elects = matches!(program, Program::Balsa);
         let side = Side::start(program, dir.path(), runtime)?;
         controllers.args(
             balsa_apiserver::pki::Part::Controllers
@@ -40,10 +42,16 @@ impl Cluster {
                 .map(|(name, file)| format!("--{name}={file}")),
         );
         controllers.arg("--use-service-account-credentials");
-        let components = [
-            side.start_component("kube-controller-manager", controllers)?,
-            side.start_component("kube-scheduler", scheduler)?,
-        ];
+        let mut commands = [(controllers, "kube-controller-manager"), (scheduler, "kube-scheduler")];
+        let [first, second] = commands.each_mut().map(|(command, name)| {
+            side.connect_component(name, command)?;
+            // Only Balsa is disrupted, so only its components need leases.
+            Process::start(
+                command.arg(format!("--leader-elect={elects}")),
+                &dir.path().join(format!("{name}.log")),
+            )
+        });
+        let components = [first?, second?];
         let simulate = |name: &str, count: usize, range: &str| -> Result<Process> {
             let (profile, mut command) = (dir.path().join(format!("{name}.yaml")), balsa("simulate-nodes")?);
             std::fs::write(&profile, format!("pools: [{{name: {name}}}]\npodCidr: {range}"))?;
@@ -59,8 +67,22 @@ impl Cluster {
             steady: simulate("steady", nodes - nodes / 5, "10.192.0.0/10")?,
             components,
             side,
-            _dir: dir,
+            dir,
+            commands,
         })
+    }
+
+    /// Starts the components again that have ended, as they do when they lose their lease. Returns their number.
+    pub fn revive(&mut self) -> Result<usize> {
+        let mut ended = 0;
+        for (process, (command, name)) in self.components.iter_mut().zip(&mut self.commands) {
+            if process.ended().is_some() {
+                eprintln!("{name} has ended: {}", process.log_tail(2));
+                *process = Process::start(command, &self.dir.path().join(format!("{name}.log")))?;
+                ended += 1;
+            }
+        }
+        Ok(ended)
     }
 
     /// Of the control plane.

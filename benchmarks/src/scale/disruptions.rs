@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use balsa_lab::usage;
+use balsa_lab::{eventually, usage};
 use nix::sys::signal::Signal;
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
 use super::cluster::{Cluster, FRAGILE};
 use super::load::{POLL_PAUSE, items};
-use crate::connection::Connection;
+use crate::connection::{Connection, Write};
 use crate::requests::await_answer_every;
 
 /// Longer than the 50 s after which a silent node turns NotReady.
@@ -19,14 +19,28 @@ const AFTERMATH: Duration = Duration::from_secs(60);
 
 pub fn run(cluster: &mut Cluster, nodes: usize, runtime: &Runtime) -> Result<()> {
     println!(
-        "\n| disruption | time, s | healthy nodes that turned NotReady | sum of the peaks of memory, to before |\n|---|---|---|---|"
+        "\n| disruption | time, s | healthy nodes that turned NotReady | leaders that lost their lease | sum of the peaks of memory, to before |\n|---|---|---|---|---|"
     );
     let access = &cluster.side.access.clone();
     let wait = |path, is_wanted: &dyn Fn(&Value) -> bool| {
         runtime.block_on(await_answer_every(5 * POLL_PAUSE, access, path, is_wanted))
     };
+    let _members = cluster.side.add_members()?;
     row(cluster, runtime, "the API server restarts", |cluster| {
         cluster.side.without_server(runtime, |_| Ok(()))
+    })?;
+    row(cluster, runtime, "the store's leader dies, until the next write", |cluster| {
+        let write = || {
+            Write::patch(
+                "/api/v1/namespaces/default".to_owned(),
+                &json!({"metadata": {"labels": {"leader": "new"}}}),
+            )
+        };
+        cluster.side.kill_leader(|| {
+            eventually("a write succeeds", AFTERMATH, || {
+                runtime.block_on(async { write().send(&mut Connection::open(access).await?).await })
+            })
+        })
     })?;
     row(cluster, runtime, &format!("{} nodes fall silent and return", nodes / 5), |cluster| {
         [(Signal::SIGSTOP, "Unknown"), (Signal::SIGCONT, "True")].into_iter().try_for_each(
@@ -70,11 +84,15 @@ fn row(
     cluster.pids().try_for_each(usage::forget_peak)?;
     let (before, memory, began) = (transitions(cluster)?, cluster.sum(usage::resident_mib), Instant::now());
     disrupt(cluster)?;
-    let seconds = began.elapsed().as_secs();
-    std::thread::sleep(AFTERMATH);
-    ensure!(cluster.pids().all(|pid| usage::resident_mib(pid) > 0.0), "a component has ended");
+    let seconds = began.elapsed().as_secs_f64();
+    let mut lost = 0;
+    for _ in 0..AFTERMATH.as_secs() {
+        lost += cluster.revive()?;
+        std::thread::sleep(Duration::from_secs(1));
+    }
+    ensure!(cluster.side.pids().into_iter().all(|pid| usage::resident_mib(pid) > 0.0), "a server has ended");
     println!(
-        "| {name} | {seconds} | {} | {:.2} |",
+        "| {name} | {seconds:.1} | {} | {lost} | {:.2} |",
         before.difference(&transitions(cluster)?).count(),
         cluster.sum(usage::peak_mib) / memory
     );

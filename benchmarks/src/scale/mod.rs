@@ -5,12 +5,13 @@ mod disruptions;
 mod latency;
 mod load;
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use balsa_lab::usage;
+use balsa_lab::{Host, usage};
 use tokio::runtime::Runtime;
 
+use crate::endpoint_probe::{Probe, Proxy, node_agent};
 use crate::servers::{Program, given_or_built};
 use cluster::Cluster;
 
@@ -22,6 +23,9 @@ pub struct Options {
     /// Measure only this table
     #[arg(long)]
     only: Option<Table>,
+    /// Folder with etcd, kube-apiserver, kube-controller-manager and kube-scheduler [default: built with Go]
+    #[arg(long, value_name = "DIR")]
+    stock: Option<std::path::PathBuf>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, clap::ValueEnum)]
@@ -36,19 +40,19 @@ pub fn run(options: &Options) -> Result<()> {
     let (runtime, nodes) = (Runtime::new()?, |usual| usize::from(options.nodes.unwrap_or(usual) / 100 * 100));
     println!("machine: {}", usage::describe());
     if options.only != Some(Table::Envelope) {
-        cost(nodes(1000), &runtime)?;
+        cost(options, nodes(1000), &runtime)?;
     }
     if options.only != Some(Table::Cost) {
-        envelope(nodes(5000), &runtime)?;
+        Host::create()?.run_inside(|| envelope(nodes(5000), &Runtime::new()?))??;
     }
     Ok(())
 }
 
-fn cost(nodes: usize, runtime: &Runtime) -> Result<()> {
-    let upstream = Program::Stock {
-        server: given_or_built(&None, "kube-apiserver")?,
-        etcd: given_or_built(&None, "etcd")?,
-    };
+fn cost(options: &Options, nodes: usize, runtime: &Runtime) -> Result<()> {
+    let stock = |name| given_or_built(&options.stock.as_ref().map(|folder| folder.join(name)), name);
+    // The cluster finds these two beside the API server.
+    stock("kube-controller-manager").and_then(|_| stock("kube-scheduler"))?;
+    let upstream = Program::Stock { server: stock("kube-apiserver")?, etcd: stock("etcd")? };
     let pods = nodes * load::PODS_PER_NODE;
     println!(
         "\n| {nodes} nodes, {pods} pods | Balsa | {} | ratio | aim |\n|---|---|---|---|---|",
@@ -81,6 +85,8 @@ fn cost(nodes: usize, runtime: &Runtime) -> Result<()> {
 fn envelope(nodes: usize, runtime: &Runtime) -> Result<()> {
     let began = Instant::now();
     let mut cluster = Cluster::start(Program::Balsa, nodes, runtime)?;
+    // Before other Services can take its address.
+    let probe = Probe::create(&cluster.side.access, 1, Duration::from_secs(120))?;
     println!(
         "\n| pods on {nodes} nodes | time, s | CPU for each added pod, ms | memory, MiB |\n|---|---|---|---|"
     );
@@ -97,6 +103,27 @@ fn envelope(nodes: usize, runtime: &Runtime) -> Result<()> {
         );
     }
     cluster.print_shares();
-    runtime.block_on(latency::under_rollout(&cluster.side.access, nodes))?;
-    disruptions::run(&mut cluster, nodes, runtime)
+    let measured = with_real_node(&cluster, &probe, || {
+        runtime.block_on(latency::under_rollout(&cluster.side.access, nodes))
+    });
+    disruptions::run(&mut cluster, nodes, runtime).and(measured)
+}
+
+fn with_real_node(cluster: &Cluster, probe: &Probe, load: impl FnOnce() -> Result<()>) -> Result<()> {
+    let dir = tempfile::Builder::new().prefix("balsa-").tempdir_in("/tmp")?;
+    let _agent = Proxy::start(node_agent("nftables", dir.path())?, &cluster.side, &dir.path().join("log"))?;
+    let first_rules = probe.seconds_until_first_rules();
+    std::thread::scope(|scope| {
+        let changes = scope.spawn(|| probe.changes_ms());
+        load()?;
+        println!(
+            "\n| a real node | |\n|---|---|\n| from its start until its rules are in force, s | {:.1} |",
+            first_rules?
+        );
+        println!(
+            "| from an endpoint's change until its rule is in force, during that rollout, ms | {} |",
+            changes.join().expect("it does not panic")?
+        );
+        Ok(())
+    })
 }
