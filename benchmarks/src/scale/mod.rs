@@ -111,6 +111,7 @@ fn envelope(nodes: usize, runtime: &Runtime) -> Result<()> {
 
 fn with_real_node(cluster: &Cluster, probe: &Probe, load: impl FnOnce() -> Result<()>) -> Result<()> {
     let dir = tempfile::Builder::new().prefix("balsa-").tempdir_in("/tmp")?;
+    probe.change(0)?;
     let _agent = Proxy::start(node_agent("nftables", dir.path())?, &cluster.side, &dir.path().join("log"))?;
     let first_rules = probe.seconds_until_first_rules();
     std::thread::scope(|scope| {
