@@ -86,13 +86,6 @@ pub(crate) const WRITE_CALLS: usize = 2;
 pub(crate) const BATCHED_TXN_BYTES: usize = 32 << 10;
 /// Written objects of one resource that wait for their watch event. More are parsed again.
 pub(crate) const OWN_WRITES_BYTES: usize = 1 << 20;
-/// Cached objects of these sizes are packed. Smaller ones gain little, and LZ4 looks back only 64 KiB.
-pub(crate) const PACKED_BYTES: std::ops::Range<usize> = 512..60 << 10;
-/// An object that shrinks less becomes a model. Even if each object keeps an old model alive, that costs only a third more.
-pub(crate) const PACKED_LEAST_RATIO: usize = 3;
-/// A model's length differs by at most the object's length divided by this.
-pub(crate) const PACKED_LENGTH_TOLERANCE: usize = 16;
-pub(crate) const RECENT_MODELS: usize = 16;
 /// Items of protobuf lists that are kept for later lists. Others are encoded each time.
 pub(crate) const KEPT_ITEM_BYTES: usize = 32 << 20;
 /// Service account tokens whose signature is not checked again.

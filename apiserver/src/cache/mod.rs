@@ -21,7 +21,6 @@ mod joining;
 pub(crate) mod kept_item;
 pub mod object;
 mod own_writes;
-mod packing;
 mod reflector;
 pub mod resource;
 mod stored;

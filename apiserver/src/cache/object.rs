@@ -6,6 +6,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
+use balsa_base::packing::{Packed, Packer};
 use balsa_kinds::kinds::Kind;
 use balsa_schema::canonicalize;
 use bytes::{BufMut, Bytes, BytesMut};
@@ -17,7 +18,6 @@ use smol_str::SmolStr;
 use super::encode;
 use super::fields::Fields;
 use super::kept_item::KeptItem;
-use super::packing::{Packed, Packer};
 use super::stored::{self, DecodeError};
 
 /// What precedes the members of `metadata` in stored bytes.
@@ -99,10 +99,8 @@ impl CachedObject {
         if let Some(other) = near.clone().next() {
             self.fields.share_names(&other.fields);
         }
-        self.packed = packer.pack(
-            &self.bytes,
-            near.map(|other| other.packed.as_ref().map_or(&other.bytes, |packed| &packed.model)),
-        );
+        self.packed = packer
+            .pack(&self.bytes, near.map(|other| other.packed.as_ref().map_or(&other.bytes, Packed::model)));
         if self.packed.is_some() {
             self.bytes = Bytes::new();
         }
@@ -120,7 +118,7 @@ impl CachedObject {
 
     /// The length of [`Self::stored`].
     pub(crate) fn size(&self) -> usize {
-        self.packed.as_ref().map_or(self.bytes.len(), |packed| packed.length)
+        self.packed.as_ref().map_or(self.bytes.len(), Packed::unpacked_length)
     }
 
     pub(crate) fn is_stored_as(&self, bytes: &[u8]) -> bool {

@@ -93,7 +93,7 @@ pub struct Size {
 
 pub struct ResourceCache {
     pub(super) own_writes: parking_lot::Mutex<super::own_writes::OwnWrites>,
-    packer: Option<Mutex<super::packing::Packer>>,
+    packer: Option<Mutex<balsa_base::packing::Packer>>,
     pub prefix: SmolStr,
     /// The kind whose hooks read stored objects.
     pub kind: Arc<Kind>,

@@ -16,6 +16,7 @@ pub mod listener;
 pub mod log_file;
 pub mod metrics;
 pub mod named_certs;
+pub mod packing;
 pub mod reloading_cert;
 pub mod server_cert;
 pub mod tick;

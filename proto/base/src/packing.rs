@@ -7,13 +7,19 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use lz4_flex::block::{compress_with_dict, decompress_with_dict};
 
-use crate::limits::{PACKED_BYTES, PACKED_LEAST_RATIO, PACKED_LENGTH_TOLERANCE, RECENT_MODELS};
+/// Objects of these sizes are packed. Smaller ones gain little, and LZ4 looks back only 64 KiB.
+const PACKED_BYTES: std::ops::Range<usize> = 512..60 << 10;
+/// An object that shrinks less becomes a model. Even if each object keeps an old model alive, that costs only a third more.
+const PACKED_LEAST_RATIO: usize = 3;
+/// A model's length differs by at most the object's length divided by this.
+const PACKED_LENGTH_TOLERANCE: usize = 16;
+const RECENT_MODELS: usize = 16;
 
 #[derive(Debug, Clone)]
-pub(super) struct Packed {
-    pub model: Bytes,
+pub struct Packed {
+    model: Bytes,
     difference: Box<[u8]>,
-    pub length: usize,
+    length: usize,
 }
 
 impl Packed {
@@ -31,6 +37,14 @@ impl Packed {
         })
     }
 
+    pub fn model(&self) -> &Bytes {
+        &self.model
+    }
+
+    pub fn unpacked_length(&self) -> usize {
+        self.length
+    }
+
     pub fn unpack(&self) -> Vec<u8> {
         decompress_with_dict(&self.difference, self.length, &self.model)
             .expect("it was compressed with this model")
@@ -39,7 +53,7 @@ impl Packed {
 
 /// Remembers the last objects of a resource that resembled no other.
 #[derive(Default)]
-pub(super) struct Packer {
+pub struct Packer {
     recent: VecDeque<Bytes>,
 }
 
