@@ -112,7 +112,7 @@ impl Session {
         let token = CancellationToken::new();
         self.subscriptions.insert(create.watch_id, token.clone());
         let (api, call, out) = (self.api.clone(), self.caller.next(), self.out.clone());
-        let subscription = Subscription::new(api, call, create, out, self.progress.clone());
+        let mut subscription = Subscription::new(api, call, create, out, self.progress.clone());
         // Authorization may take its time, and must not keep the other watches of the stream.
         let watching = async move {
             // Held until the last answer is queued: a client that does not read leaves no free tasks behind.

@@ -139,19 +139,19 @@ impl<'a> Change<'a> {
                 Ok(new) => self.prepare(verb, api, &old, new).await,
                 Err(error) => Err(error),
             };
-            let prepared = match attempt {
+            let Prepared { new, claims, charge } = match attempt {
                 Ok(prepared) => prepared,
                 Err(_) if base.was_outdated(api, self.target).await? => continue,
                 Err(error) => return Err(error),
             };
-            match self.write(api, &from, &old, &prepared).await {
+            match self.write(api, &from, [old, new], &claims, &charge).await {
                 Ok(object)
                     if object.revision == from.revision && base.was_outdated(api, self.target).await? => {}
                 Ok(object) => return conversion::shown(&api.cache, &self.target.kind, object).await,
                 // Someone else was given the same address in the meantime.
                 Err(StoreError::ClaimTaken { key }) => api.allocator.taken(&key),
                 // Someone else has used up a part of the quota.
-                Err(StoreError::Outdated { revision }) => prepared.charge.settle(revision),
+                Err(StoreError::Outdated { revision }) => charge.settle(revision),
                 Err(StoreError::Conflict { current: Some(current) }) => {
                     base = Base::found(self.target, current)?
                 }
@@ -300,33 +300,36 @@ impl<'a> Change<'a> {
         &self,
         api: &Api,
         base: &Arc<CachedObject>,
-        old: &Value,
-        prepared: &Prepared,
+        [old, new]: [Value; 2],
+        claims: &Claims,
+        charge: &Charge,
     ) -> Result<Arc<CachedObject>, StoreError> {
-        let Prepared { new, claims, charge } = prepared;
         let hub = self.target.kind.stored();
-        let bytes = encode::stored(new);
+        let bytes = encode::stored(&new);
         let prefix = self.target.kind.prefix().unwrap_or_default();
         let key = api.store.key(prefix, &self.target.namespace, &self.target.name);
         // A write that changes nothing still renews an old encoding or key: storage migration relies on that.
-        let is_same = base.is_stored_as(&bytes) && !base.has_stale_encoding && !nothing_left_to_wait_for(new);
+        let is_same =
+            base.is_stored_as(&bytes) && !base.has_stale_encoding && !nothing_left_to_wait_for(&new);
         if is_same && (self.writer.dry_run || !api.store.is_stale(&key).await?) {
             return Ok(base.clone());
         }
         let decoded = |revision| {
-            CachedObject::with_value(hub, new, bytes.clone(), revision)
+            CachedObject::with_value(hub, &new, bytes.clone(), revision)
                 .map_err(|error| StoreError::Other(error.to_string()))
         };
         if self.writer.dry_run {
             return decoded(base.revision).map(Arc::new);
         }
         let guard = Guard { key: &key, revision: base.revision };
-        if nothing_left_to_wait_for(new) {
-            let revision = api.store.delete(&guard, &api.allocator.release(hub, old)).await?;
+        if nothing_left_to_wait_for(&new) {
+            let revision = api.store.delete(&guard, &api.allocator.release(hub, &old)).await?;
             return decoded(revision).map(Arc::new);
         }
         let expires = self.target.kind.traits.ttl_seconds.is_some();
         let mut written = decoded(0)?;
+        // Now they are still in the processor's caches, and the next request can reuse their memory.
+        drop((old, new));
         api.cache.expect(hub, &written);
         written.revision = api.store.update(&guard, bytes, expires, claims).await?;
         charge.settle(written.revision);

@@ -100,7 +100,7 @@ impl Front {
         let query = request.uri().query().unwrap_or_default().to_owned();
         let info = RequestInfo::parse(request.method().as_str(), path, &query);
         let query = Query::parse(&query);
-        let audit_id = audit_id(&request);
+        let mut audit_id = audit_id(&request);
         serving::set_audit_id(&audit_id);
         let measure = Measure::begin(&self.api, &mut request, &info, &query);
         let accept = request.headers().get(ACCEPT).cloned();
@@ -133,6 +133,8 @@ impl Front {
         }
         answer = measure.end(answer, &audit_id);
         let headers = answer.headers_mut();
+        // It never repeats, so it is kept out of HTTP/2's table of headers.
+        audit_id.set_sensitive(true);
         headers.insert(AUDIT_ID.clone(), audit_id);
         if let Some(class) = class.get() {
             headers.insert(FLOW_SCHEMA.clone(), class.schema_uid.clone());

@@ -6,6 +6,7 @@ use balsa_kinds::meta;
 use balsa_schema::error::ApiError;
 use serde_json::Value;
 
+use super::parked::Parked;
 use crate::cache::{CachedObject, encode};
 use crate::pipeline::{Api, Target, Writer, new_object};
 use crate::storage::StoreError;
@@ -26,15 +27,16 @@ pub async fn make(
     api: &Api,
     target: &Target,
     writer: &Writer,
-    object: Value,
+    mut object: Value,
     applied: bool,
 ) -> Result<Arc<CachedObject>, ApiError> {
     target.prefix()?;
     let generates = meta::text(&object, "name").is_empty() && !meta::text(&object, "generateName").is_empty();
     let attempts = if generates { limits::GENERATE_NAME_ATTEMPTS } else { 1 };
     for _ in 1..attempts {
-        match make_once(api, target.clone(), writer, object.clone(), applied).await {
-            Err(error) if error.is_already_exists() => {}
+        let parked = Parked::of(&object);
+        match make_once(api, target.clone(), writer, object, applied).await {
+            Err(error) if error.is_already_exists() => object = parked.object()?,
             outcome => return outcome,
         }
     }
@@ -63,8 +65,8 @@ async fn make_once(
     let key = target.key(&api.store)?;
     for _ in 0..limits::CLAIM_ATTEMPTS {
         // Only a Service is changed by its allocation, which a further attempt must not see.
-        let mut service = hub.is("", "services").then(|| wanted.clone());
-        let object = service.as_mut().unwrap_or(&mut wanted);
+        let service = hub.is("", "services").then(|| Parked::of(&wanted));
+        let object = &mut wanted;
         let mut claims = api.allocator.allocate(hub, object, None)?;
         let charge = api.charge(target, writer, object, None).await?;
         claims.renew.clone_from(&charge.renewals);
@@ -73,6 +75,8 @@ async fn make_once(
             return Err(ApiError::request_entity_too_large(limits::STORED_OBJECT_BYTES));
         }
         let mut made = CachedObject::with_value(hub, object, bytes.clone(), 0).map_err(ApiError::internal)?;
+        drop(wanted);
+        let parked = service.unwrap_or_else(|| Parked::encoded(bytes.clone()));
         let stored = match writer.dry_run {
             true => dry_run(api, target).await?.map(|()| sent_revision),
             false => {
@@ -92,6 +96,7 @@ async fn make_once(
             Err(StoreError::Outdated { revision }) => charge.settle(revision),
             Err(error) => return Err(error.into_api(&target.group_resource(), &target.name)),
         }
+        wanted = parked.object()?;
     }
     Err(ApiError::internal("too many others have claimed the same addresses or quotas"))
 }

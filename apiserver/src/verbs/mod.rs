@@ -11,6 +11,7 @@ pub mod eviction;
 pub mod finalize;
 pub mod get;
 pub mod list;
+mod parked;
 pub mod patch;
 pub mod reviews;
 pub mod scale;

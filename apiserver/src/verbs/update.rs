@@ -6,6 +6,7 @@ use balsa_schema::error::{ApiError, FieldError};
 use serde_json::Value;
 
 use super::create;
+use super::parked::Parked;
 use crate::cache::CachedObject;
 use crate::pipeline::change::{Aspect, Change};
 use crate::pipeline::{Api, Target, Writer, Written, new_object};
@@ -22,16 +23,18 @@ pub async fn update(
     settle(target, &mut object)?;
     meta::drop_repeated_owners(&mut object, &writer.warnings);
     let may_create = target.kind.traits.create_on_update && target.subresource.is_empty();
-    let sent = may_create.then(|| object.clone());
-    target.kind.default_and_convert(&mut object);
-    let change = Change::tracked(target, writer, aspect_of(target));
-    match (change.run(api, |base, _| replacement(target, &object, base)).await, sent) {
-        (Err(error), Some(mut sent)) if target.is_absent(&error) => {
+    let (sent, first) = (Parked::of(&object), parking_lot::Mutex::new(Some(object)));
+    let modify = |base: &CachedObject, _: &Value| {
+        replacement(target, first.lock().take().map_or_else(|| sent.object(), Ok)?, base)
+    };
+    match Change::tracked(target, writer, aspect_of(target)).run(api, modify).await {
+        Err(error) if may_create && target.is_absent(&error) => {
+            let mut sent = sent.object()?;
             require_create(api, target, writer).await?;
             begin_create(target, writer, &mut sent)?;
             Ok(Written { object: Box::pin(create::create(api, target, writer, sent)).await?, created: true })
         }
-        (changed, _) => changed.map(|object| Written { object, created: false }),
+        changed => changed.map(|object| Written { object, created: false }),
     }
 }
 
@@ -86,10 +89,11 @@ pub(super) fn settle(target: &Target, object: &mut Value) -> Result<(), ApiError
     Ok(())
 }
 
-fn replacement(target: &Target, wanted: &Value, base: &CachedObject) -> Result<Value, ApiError> {
-    check_uid(target, wanted, base)?;
-    check_revision(target, wanted, base)?;
-    Ok(wanted.clone())
+fn replacement(target: &Target, mut wanted: Value, base: &CachedObject) -> Result<Value, ApiError> {
+    target.kind.default_and_convert(&mut wanted);
+    check_uid(target, &wanted, base)?;
+    check_revision(target, &wanted, base)?;
+    Ok(wanted)
 }
 
 /// A resourceVersion in the wanted object is a precondition. Some kinds require one.

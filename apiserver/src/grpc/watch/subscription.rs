@@ -87,7 +87,7 @@ impl Subscription {
     }
 
     /// Cancels `token` before its last answer, so that the client may use the id again as soon as it reads that.
-    pub async fn run(mut self, token: CancellationToken) {
+    pub async fn run(&mut self, token: CancellationToken) {
         let end = token.run_until_cancelled(self.serve()).await;
         token.cancel();
         match end {
