@@ -100,12 +100,7 @@ impl<K: Resource> Reflector<K> {
 
 impl MetadataReflector {
     pub fn of_type(client: Client, ty: &ResourceType, scope: Scope) -> Self {
-        let target = ty.target(&scope.namespace, "");
-        let read = |json: &[u8]| {
-            decode("watch event", json)
-                .map(|object: PartialObject| (ObjectKey::of_meta(&object.metadata), object))
-        };
-        Self::build(client, target, scope, Projection::Metadata, Box::new(read))
+        Self::digesting_metadata(client, ty, scope, std::convert::identity)
     }
 }
 
@@ -121,6 +116,21 @@ impl<K: Send + Sync + 'static> Reflector<K> {
             decode("watch event", json).map(|object: R| (ObjectKey::of(&object), digest(object)))
         };
         Self::build(client, target, scope, Projection::Full, Box::new(read))
+    }
+
+    /// Like [`Self::digesting`], for the metadata of any resource type.
+    pub fn digesting_metadata(
+        client: Client,
+        ty: &ResourceType,
+        scope: Scope,
+        digest: impl Fn(PartialObject) -> K + Send + Sync + 'static,
+    ) -> Self {
+        let target = ty.target(&scope.namespace, "");
+        let read = move |json: &[u8]| {
+            decode("watch event", json)
+                .map(|object: PartialObject| (ObjectKey::of_meta(&object.metadata), digest(object)))
+        };
+        Self::build(client, target, scope, Projection::Metadata, Box::new(read))
     }
 
     fn build(client: Client, target: Target, scope: Scope, projection: Projection, read: Read<K>) -> Self {

@@ -4,9 +4,7 @@
 
 use std::sync::Arc;
 
-use balsa_client::{
-    Client, Event, MetadataReflector, ObjectKey, PartialObject, Reflector, ResourceType, Scope,
-};
+use balsa_client::{Client, Event, ObjectKey, PartialObject, Reflector, ResourceType, Scope};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
@@ -88,8 +86,10 @@ impl Feeds {
     /// Feeds the objects of one resource into the graph, until `stop`.
     pub fn graph(&mut self, resource: &ResourceType, stop: CancellationToken) {
         let kind = Arc::new(kind_of(resource));
+        let own = kind.clone();
+        let vertex = move |object: PartialObject| Vertex::new(own.clone(), &object.metadata);
         let mut reflector =
-            MetadataReflector::of_type(self.client.clone(), resource, Scope::default()).trim(trim_for_graph);
+            Reflector::digesting_metadata(self.client.clone(), resource, Scope::default(), vertex);
         let events = reflector.subscribe();
         let (synced, on_synced) = oneshot::channel();
         self.unsynced.push(on_synced);
@@ -176,20 +176,20 @@ struct GraphFeed {
 }
 
 impl GraphFeed {
-    async fn run(&self, mut events: mpsc::Receiver<Event<PartialObject>>, synced: oneshot::Sender<()>) {
+    async fn run(&self, mut events: mpsc::Receiver<Event<Vertex>>, synced: oneshot::Sender<()>) {
         let mut synced = Some(synced);
         while let Some(event) = events.recv().await {
             let change = match event {
                 Event::Applied { old, new } => {
                     // A list shows an object that was deleted and created again as one change.
-                    if let Some(old) = old.filter(|old| old.metadata.uid != new.metadata.uid)
-                        && self.changes.send(Change::Graph(self.deleted(&old))).await.is_err()
+                    if let Some(old) = old.filter(|old| old.uid != new.uid)
+                        && self.changes.send(Change::Graph(self.deleted(old))).await.is_err()
                     {
                         return;
                     }
-                    self.applied(&new)
+                    self.applied(new)
                 }
-                Event::Deleted(last) => self.deleted(&last),
+                Event::Deleted(last) => self.deleted(last),
                 Event::Restarted => {
                     // In a store that was restored, owners that were gone may exist again.
                     self.world.findings.forget_owners();
@@ -221,24 +221,17 @@ impl GraphFeed {
         }
     }
 
-    fn applied(&self, object: &PartialObject) -> GraphChange {
-        let vertex = Arc::new(Vertex::new(self.kind.clone(), &object.metadata));
+    fn applied(&self, vertex: Arc<Vertex>) -> GraphChange {
         let old = self.world.graph.apply(vertex.clone());
         GraphChange { vertex, old, removed: false }
     }
 
-    fn deleted(&self, last: &PartialObject) -> GraphChange {
-        let uid = uid_of(&last.metadata);
+    fn deleted(&self, vertex: Arc<Vertex>) -> GraphChange {
+        let uid = &vertex.uid;
         let old = self.world.graph.remove(uid);
         self.world.findings.forget_owner(uid);
-        GraphChange { vertex: Arc::new(Vertex::new(self.kind.clone(), &last.metadata)), old, removed: true }
+        GraphChange { vertex, old, removed: true }
     }
-}
-
-fn trim_for_graph(object: &mut PartialObject) {
-    let meta = &mut object.metadata;
-    (meta.managed_fields, meta.annotations, meta.labels) = (None, None, None);
-    meta.owner_references.iter_mut().for_each(Vec::shrink_to_fit);
 }
 
 fn defines_kinds(kind: &KindRef) -> bool {

@@ -3,7 +3,7 @@
 //! In: one metadata reflector per kind. Out: who an object belongs to, who belongs to it.
 //! An edge may point to a uid that is not in the graph: an owner not seen yet, or gone.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
@@ -26,8 +26,8 @@ pub struct Graph {
 
 #[derive(Default)]
 struct Vertices {
-    by_uid: BTreeMap<String, Arc<Vertex>>,
-    dependents: BTreeMap<String, BTreeSet<String>>,
+    by_uid: HashMap<String, Arc<Vertex>>,
+    dependents: HashMap<String, BTreeSet<String>>,
     /// By namespace, group and plural.
     counts: BTreeMap<(String, String, String), i64>,
 }
@@ -122,21 +122,27 @@ impl Graph {
 
     /// The objects last written by the feed that owns `kind`.
     pub fn fed_as(&self, kind: &Arc<KindRef>) -> Vec<Arc<Vertex>> {
-        self.vertices
+        let mut fed: Vec<_> = self
+            .vertices
             .read()
             .by_uid
             .values()
             .filter(|vertex| Arc::ptr_eq(&vertex.kind, kind))
             .cloned()
-            .collect()
+            .collect();
+        // A fixed order lets the simulator replay a run.
+        fed.sort_by(|one, other| one.uid.cmp(&other.uid));
+        fed
     }
 
     /// Returns the state before.
     pub fn apply(&self, vertex: Arc<Vertex>) -> Option<Arc<Vertex>> {
         let mut vertices = self.vertices.write();
-        vertices.unlink(&vertex.uid);
-        for owner in &vertex.owners {
-            vertices.dependents.entry(owner.uid.clone()).or_default().insert(vertex.uid.clone());
+        if vertices.by_uid.get(&vertex.uid).is_none_or(|old| old.owners != vertex.owners) {
+            vertices.unlink(&vertex.uid);
+            for owner in &vertex.owners {
+                vertices.dependents.entry(owner.uid.clone()).or_default().insert(vertex.uid.clone());
+            }
         }
         let old = vertices.by_uid.insert(vertex.uid.clone(), vertex.clone());
         if old.is_none() {

@@ -1,11 +1,13 @@
-//! Keeps the objects of a large table as JSON, and only the recently used ones decoded.
+//! Keeps the objects of a large table as packed JSON, and only the recently used ones decoded.
 //!
 //! A decoded pod takes some 9 kB and its JSON a sixth of that. Most pods of a large cluster are not read for hours.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
 
+use balsa_base::packing::{self, Packer};
 use balsa_client::Resource;
+use bytes::Bytes;
 use parking_lot::Mutex;
 
 use crate::limits::DECODED_ROWS;
@@ -19,10 +21,15 @@ pub enum Stored<K> {
 }
 
 pub struct Packed<K> {
-    json: Box<[u8]>,
+    json: Json,
     /// A pointer, so that a crate that only reads tables compiles no decoder.
     decode: fn(&[u8]) -> Arc<K>,
     decoded: Mutex<Option<Arc<K>>>,
+}
+
+enum Json {
+    Whole(Bytes),
+    Difference(packing::Packed),
 }
 
 /// The packed objects that are decoded now, oldest first.
@@ -31,16 +38,20 @@ pub struct Decoded<K>(Mutex<Recent<K>>);
 struct Recent<K> {
     rows: VecDeque<Weak<Packed<K>>>,
     largest_read: usize,
+    packer: Packer,
 }
 
 impl<K: Resource> Decoded<K> {
     pub fn new() -> Self {
-        Self(Mutex::new(Recent { rows: VecDeque::new(), largest_read: 0 }))
+        Self(Mutex::new(Recent { rows: VecDeque::new(), largest_read: 0, packer: Packer::default() }))
     }
 
     pub fn pack(&self, object: Arc<K>) -> Stored<K> {
         // The copy has no spare room.
-        let json = serde_json::to_vec(&*object).expect("an object of the API is JSON").as_slice().into();
+        let json =
+            Bytes::copy_from_slice(&serde_json::to_vec(&*object).expect("an object of the API is JSON"));
+        let json =
+            self.0.lock().packer.pack(&json, std::iter::empty()).map_or(Json::Whole(json), Json::Difference);
         let packed = Arc::new(Packed { json, decode, decoded: Mutex::new(Some(object)) });
         self.keep(&packed);
         Stored::Packed(packed)
@@ -54,7 +65,10 @@ impl<K: Resource> Decoded<K> {
         if let Some(object) = &*packed.decoded.lock() {
             return object.clone();
         }
-        let object = (packed.decode)(&packed.json);
+        let object = match &packed.json {
+            Json::Whole(json) => (packed.decode)(json),
+            Json::Difference(json) => (packed.decode)(&json.unpack()),
+        };
         *packed.decoded.lock() = Some(object.clone());
         self.keep(packed);
         object
