@@ -139,6 +139,16 @@ impl Link {
         answer
     }
 
+    async fn probe(&self) -> Result<(), RpcError> {
+        self.bounded(
+            RPCTypes::AppendEntries,
+            APPEND_ANSWER_TIMEOUT,
+            LoneAppends::open(self.client(Lane::Snapshot)?),
+        )
+        .await
+        .map(drop)
+    }
+
     /// A conflict confirms the leader too: the member checks the vote before the log.
     fn note_answer(&self, answer: &AppendResult, sent: Sent) {
         if matches!(answer, Ok(Ok(_) | Err(StreamAppendError::Conflict(_)))) {
@@ -266,6 +276,19 @@ impl RaftNetworkV2<TypeConfig> for Link {
         option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let mut client = self.client(Lane::Snapshot)?;
+        let mut cancel = std::pin::pin!(cancel);
+        // Each attempt costs a checkpoint, and so a flush. Several a second, for a member that is down, would stall all writes.
+        if let Err(error) = self.probe().await {
+            drop(snapshot);
+            let back = async {
+                while self.probe().await.is_err() {
+                    tokio::time::sleep(self.retry_interval).await;
+                }
+            };
+            return Err(
+                tokio::select! { biased; closed = &mut cancel => closed.into(), () = back => error.into() },
+            );
+        }
         let SnapshotFiles(Some(dir)) = snapshot.snapshot else {
             return Err(NetworkError::from_string("the snapshot has no files to send").into());
         };

@@ -84,7 +84,16 @@ pub async fn place(config: &Config, connector: &Connector) -> Result<(u64, u64),
         answer => answer.map(|(_, running)| running),
     };
     if config.joins_existing_cluster {
-        return find(config, running.as_ref().ok_or(JoinError::NobodyAnswers)?);
+        let mut found = find(config, running.as_ref().ok_or(JoinError::NobodyAnswers)?);
+        // The member that answered first may not have applied the addition yet.
+        for url in others(config) {
+            if found.is_err()
+                && let Ok(running) = ask(&url, connector).await
+            {
+                found = find(config, &running).or(found);
+            }
+        }
+        return found;
     }
     let (cluster_id, member_id) = (config.cluster_id(), config.own_id());
     match running {
