@@ -95,6 +95,13 @@ pub(crate) const VERIFIED_TOKEN_BYTES: usize = 2048;
 pub const FILL_PAGE_KEYS: i64 = 2000;
 /// A watch waits this long for the cache to fill. If they were refused, the retries of all nodes would leave no time to fill it.
 pub(crate) const STARTING_WATCH_WAIT: Duration = Duration::from_secs(50);
+/// Subscriptions of nodes that open at once. After a restart, 5,000 nodes ask for 70,000.
+pub(crate) const OPENING_NODE_WATCHES: usize = 128;
+/// One that waits longer than this, as for a webhook, lets the next one begin.
+pub(crate) const OPENING_TURN: Duration = Duration::from_millis(500);
+/// More changed pods than this enter the graph of nodes outside of the async threads. Others wait there after this time.
+pub(crate) const INLINE_GRAPH_CHANGES: usize = 200;
+pub(crate) const INLINE_GRAPH_WAIT: Duration = Duration::from_millis(2);
 /// Resources that wait to be added to the cache or removed; the callers wait, too.
 pub const CACHE_COMMANDS: usize = 16;
 /// Definitions whose objects are read into the cache at the same time.

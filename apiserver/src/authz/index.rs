@@ -3,12 +3,14 @@
 //! A reader that finds an index current shares a read lock; the first one after a change takes the write lock
 //! and applies the difference. No lock is held across an await: checks are synchronous.
 
+use balsa_base::blocking::in_place;
 use parking_lot::RwLock;
 
 use super::node_graph::NodeGraph;
 use super::rbac::Rbac;
 use crate::cache::Reader;
 use crate::cache::track::{Change, Tracker};
+use crate::limits::{INLINE_GRAPH_CHANGES, INLINE_GRAPH_WAIT};
 
 const RBAC_GROUP: &str = "rbac.authorization.k8s.io";
 
@@ -55,12 +57,14 @@ impl Index {
     }
 
     pub fn node_graph<R>(&self, reader: &dyn Reader, look: impl FnOnce(&NodeGraph) -> R) -> R {
-        let state = self.nodes.read();
+        let state =
+            self.nodes.try_read_for(INLINE_GRAPH_WAIT).unwrap_or_else(|| in_place(|| self.nodes.read()));
         if state.pods.is_current(reader) {
             return look(&state.graph);
         }
         drop(state);
-        let mut state = self.nodes.write();
+        let mut state =
+            self.nodes.try_write_for(INLINE_GRAPH_WAIT).unwrap_or_else(|| in_place(|| self.nodes.write()));
         state.refresh(reader);
         look(&state.graph)
     }
@@ -91,7 +95,16 @@ impl RbacState {
 
 impl NodeState {
     fn refresh(&mut self, reader: &dyn Reader) {
-        for change in self.pods.changes(reader) {
+        let changes = self.pods.changes(reader);
+        if changes.len() > INLINE_GRAPH_CHANGES {
+            in_place(|| self.apply(changes))
+        } else {
+            self.apply(changes)
+        }
+    }
+
+    fn apply(&mut self, changes: Vec<Change>) {
+        for change in changes {
             match change {
                 Change::Put(pod) => {
                     self.graph.put_pod(&pod.namespace, &pod.name, &pod.excerpt(super::node_graph::POD_PATHS))

@@ -83,6 +83,10 @@ impl Call {
         Consumer::of(&self.sender.caller)
     }
 
+    pub fn is_from_node(&self) -> bool {
+        self.sender.caller.in_group("system:nodes")
+    }
+
     /// Begins the audit events, and returns the user that the message acts as.
     pub async fn authorize(&self, api: &Api, info: &RequestInfo) -> Result<User, ApiError> {
         match self.granted.get() {

@@ -150,6 +150,33 @@ mod tests {
     use crate::request::User;
     use crate::without_store;
 
+    #[tokio::test(start_paused = true)]
+    async fn the_watches_of_a_node_take_turns_while_the_server_starts() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let api = without_store::api(directory.path());
+        let mut request = tonic::Request::new(());
+        request.extensions_mut().insert(User {
+            name: "system:node:a".into(),
+            groups: vec!["system:nodes".into()],
+            ..User::default()
+        });
+        let (caller, ()) = Call::of(request).expect("a caller");
+        let (slots, mut taken) = (&api.flow.capacity().opening_watches, Vec::new());
+        for node in 0..limits::OPENING_NODE_WATCHES {
+            taken.push(slots.acquire(&crate::sharing::Consumer::named(&node.to_string())).await);
+        }
+        let create = futures::stream::iter([Ok(pb::WatchRequest {
+            request: Some(Asked::Create(Default::default())),
+        })]);
+        let mut answers = Box::pin(
+            start(api.clone(), caller, create.chain(futures::stream::pending()), CancellationToken::new())
+                .expect("a stream"),
+        );
+        assert!(tokio::time::timeout(limits::STARTING_WATCH_WAIT, answers.next()).await.is_err());
+        taken.pop();
+        assert!(answers.next().await.is_some());
+    }
+
     /// Whoever loses a right, or the whole account, keeps no watch for good.
     #[tokio::test(start_paused = true)]
     async fn a_stream_ends_so_that_its_user_is_looked_at_again() {

@@ -29,6 +29,8 @@ pub(crate) struct Capacity {
     /// Bytes of open REST responses and watches that their clients have not read yet.
     pub responses: Budget,
     pub large_work: Offload,
+    /// Only nodes use these. Flow control would refuse most of their watches, and the retries would keep the server from recovering.
+    pub opening_watches: Slots,
     /// Whether the store answers within the timeouts of the checks `etcd` and `etcd-readiness`.
     pub store_health: SingleFlight<(bool, bool)>,
 }
@@ -42,6 +44,7 @@ impl Default for Capacity {
             pages: Budget::shared("memory for proxied pages", limits::PROXIED_PAGES_BYTES),
             responses: Budget::shared("memory for watches and unread responses", response_bytes),
             large_work: Offload::default(),
+            opening_watches: Slots::new(limits::OPENING_NODE_WATCHES),
             store_health: SingleFlight::default(),
         }
     }

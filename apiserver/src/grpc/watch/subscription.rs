@@ -102,8 +102,7 @@ impl Subscription {
     }
 
     async fn serve(&mut self) -> End {
-        // Boxed, so that a subscription that runs for an hour does not keep the memory of its start.
-        let opened = Box::pin(self.open()).await;
+        let opened = self.open_in_turn().await;
         if let Some(subject) = serving::subject() {
             self.api.metrics.requests.count(&subject, opened.as_ref().map_or_else(ApiError::code, |_| 200));
         }
@@ -125,6 +124,24 @@ impl Subscription {
                 return end;
             }
         }
+    }
+
+    async fn open_in_turn(&mut self) -> Result<(Arc<Selected>, Watcher), ApiError> {
+        let api = self.api.clone();
+        let slots = &api.flow.capacity().opening_watches;
+        let turn =
+            if self.call.is_from_node() { Some(slots.acquire(&self.call.consumer()).await) } else { None };
+        // Boxed, so that a subscription that runs for an hour does not keep the memory of its start.
+        let mut opening = Box::pin(self.open());
+        while turn.is_some() {
+            match tokio::time::timeout(limits::OPENING_TURN, &mut opening).await {
+                Ok(opened) => return opened,
+                Err(_) if api.cache.is_filled() => break,
+                Err(_) => {}
+            }
+        }
+        drop(turn);
+        opening.await
     }
 
     async fn open(&mut self) -> Result<(Arc<Selected>, Watcher), ApiError> {
