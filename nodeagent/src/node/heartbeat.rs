@@ -28,6 +28,10 @@ pub async fn run(link: Arc<dyn ApiLink>, node_name: String, shutdown: Cancellati
                 debug!(%error, "the node is not registered yet, and its lease names it as owner");
                 tick.reset_after(limits::REGISTER_RETRY);
             }
+            Err(error) if error.code() == Some(429) => {
+                warn!(%error, "node lease not renewed; tried again");
+                tick.reset_after(balsa_base::backoff::jittered(limits::LEASE_RENEW / 2));
+            }
             Err(error) => {
                 warn!(%error, "node lease not renewed; tried again");
                 tick.reset_after(limits::REGISTER_RETRY * 5);

@@ -74,6 +74,9 @@ impl Connection {
                 // tonic would read the JSON body as a gRPC frame and report a protocol error.
                 return Ok(Status::unauthenticated("the credential was rejected").into_http());
             }
+            if response.status() == StatusCode::SERVICE_UNAVAILABLE {
+                return Ok(Status::unavailable("the server is not ready").into_http());
+            }
         }
         Ok(response)
     }

@@ -31,6 +31,8 @@ use balsa_wire::resources::{Projection, Target, WatchCreate, WatchEvent};
 const EVENTS_PER_SUBSCRIBER: usize = 1024;
 /// Wait after the server refused a subscription (for example before RBAC is there).
 const REFUSED_RETRY: Duration = Duration::from_millis(500);
+/// The same after 429, with the longest wait of client-go. Quick retries of all nodes would keep the server overloaded.
+const OVERLOADED_RETRY: Backoff = Backoff { first: Duration::from_secs(1), longest: Duration::from_secs(30) };
 /// A few refusals are normal while a cluster starts.
 const REFUSALS_BEFORE_WARNING: u64 = 10;
 /// First and longest pause before a subscription is made again. A server that ends each of them would otherwise be asked
@@ -248,14 +250,14 @@ enum Next {
     /// Subscribe again, from `resource_version`.
     Resubscribe,
     /// Subscribe again after a pause.
-    Refused,
+    Refused(Duration),
 }
 
 impl Next {
     fn least_pause(&self) -> Duration {
         match self {
             Next::Go | Next::Resubscribe => PAUSE.first,
-            Next::Refused => REFUSED_RETRY,
+            Next::Refused(pause) => *pause,
         }
     }
 }
@@ -322,9 +324,14 @@ impl<K: Send + Sync + 'static> Following<K> {
                     tracing::warn!(kind = %self.kind, reason, "the apiserver keeps refusing a watch");
                 }
                 let error = decode("status", &end.status).map(Error::Api);
+                let is_overloaded = error.as_ref().is_ok_and(|error| error.code() == Some(429));
                 self.over_rest |= error.is_ok_and(|error| error.is_unknown_resource());
                 self.resource_version = 0;
-                Next::Refused
+                Next::Refused(if is_overloaded {
+                    jittered(OVERLOADED_RETRY.nth(self.refusals.min(10) as u32 - 1))
+                } else {
+                    REFUSED_RETRY
+                })
             }
         }
     }
@@ -517,6 +524,15 @@ pub(crate) mod tests {
             let asked = server.asked.load(Ordering::Relaxed);
             assert!((5..100).contains(&asked), "asked {asked} times in a minute");
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_overloaded_server_is_asked_ever_more_rarely() {
+        let (server, _events) = start(Behaviour::Answers(|_| {
+            vec![Response::Ended(balsa_wire::resources::WatchEnd { status: r#"{"code":429}"#.into() })]
+        }));
+        tokio::time::sleep(Duration::from_secs(120)).await;
+        assert!((5..15).contains(&server.asked.load(Ordering::Relaxed)));
     }
 
     fn answers(json: &'static str) -> Vec<Response> {
