@@ -18,9 +18,8 @@ pub struct Cluster {
     pub fragile: Process,
     steady: Process,
     components: [Process; 2],
-    commands: [(Command, &'static str); 2],
     pub side: Side,
-    dir: TempDir,
+    _dir: TempDir,
 }
 
 impl Cluster {
@@ -67,22 +66,12 @@ impl Cluster {
             steady: simulate("steady", nodes - nodes / 5, "10.192.0.0/10")?,
             components,
             side,
-            dir,
-            commands,
+            _dir: dir,
         })
     }
 
-    /// Starts the components again that have ended, as they do when they lose their lease. Returns their number.
-    pub fn revive(&mut self) -> Result<usize> {
-        let mut ended = 0;
-        for (process, (command, name)) in self.components.iter_mut().zip(&mut self.commands) {
-            if process.ended().is_some() {
-                eprintln!("{name} has ended: {}", process.log_tail(2));
-                *process = Process::start(command, &self.dir.path().join(format!("{name}.log")))?;
-                ended += 1;
-            }
-        }
-        Ok(ended)
+    pub fn lost_leases(&self) -> usize {
+        self.components.iter().map(|process| process.log().matches("leadership lost").count()).sum()
     }
 
     /// Of the control plane.

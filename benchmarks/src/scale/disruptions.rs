@@ -19,7 +19,7 @@ const AFTERMATH: Duration = Duration::from_secs(60);
 
 pub fn run(cluster: &mut Cluster, nodes: usize, runtime: &Runtime) -> Result<()> {
     println!(
-        "\n| disruption | time, s | healthy nodes that turned NotReady | leaders that lost their lease | sum of the peaks of memory, to before |\n|---|---|---|---|---|"
+        "\n| disruption | time, s | healthy nodes that turned NotReady | leases that leaders lost | sum of the peaks of memory, to before |\n|---|---|---|---|---|"
     );
     let access = &cluster.side.access.clone();
     let wait = |path, is_wanted: &dyn Fn(&Value) -> bool| {
@@ -83,14 +83,12 @@ fn row(
     };
     cluster.pids().try_for_each(usage::forget_peak)?;
     let (before, memory, began) = (transitions(cluster)?, cluster.sum(usage::resident_mib), Instant::now());
+    let lost_before = cluster.lost_leases();
     disrupt(cluster)?;
     let seconds = began.elapsed().as_secs_f64();
-    let mut lost = 0;
-    for _ in 0..AFTERMATH.as_secs() {
-        lost += cluster.revive()?;
-        std::thread::sleep(Duration::from_secs(1));
-    }
-    ensure!(cluster.side.pids().into_iter().all(|pid| usage::resident_mib(pid) > 0.0), "a server has ended");
+    std::thread::sleep(AFTERMATH);
+    let lost = cluster.lost_leases() - lost_before;
+    ensure!(cluster.pids().all(|pid| usage::resident_mib(pid) > 0.0), "a component has ended");
     println!(
         "| {name} | {seconds:.1} | {} | {lost} | {:.2} |",
         before.difference(&transitions(cluster)?).count(),
