@@ -151,6 +151,8 @@ impl Drop for ActiveKey<'_> {
 
 async fn worker(lane: Arc<Lane>, world: Arc<World>, actor: Actor, shutdown: CancellationToken) {
     loop {
+        // A plan without writes never waits. A new leader has one for each object, and must renew its lease meanwhile.
+        tokio::task::yield_now().await;
         let key = tokio::select! {
             biased;
             () = shutdown.cancelled() => return,

@@ -65,6 +65,23 @@ impl Bench {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_long_queue_leaves_time_for_the_lease() {
+    static PLANS: Mutex<usize> = Mutex::new(0);
+    fn plan(_: &World, _: &ObjectKey, _: Timestamp) -> Vec<Action> {
+        *PLANS.lock() += 1;
+        Vec::new()
+    }
+    let keys = |_: &World, _: &Change| (0..1000).map(|name| ObjectKey::new("", name.to_string())).collect();
+    let first_plan = async {
+        while *PLANS.lock() == 0 {
+            tokio::task::yield_now().await;
+        }
+    };
+    bench(Controller { name: "many", workers: 1, keys, plan }).await.lead_until(first_plan).await;
+    assert!(*PLANS.lock() < 10);
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_key_in_hand_when_leadership_is_lost_is_looked_at_again() {
     let bench = bench(serviceaccount::CONTROLLER).await;
     let gate = bench.server.close_gate().await;
