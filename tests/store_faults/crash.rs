@@ -61,6 +61,19 @@ fn bug_20271_a_member_that_ends_while_it_catches_up_catches_up() {
     check_rows(&RECEIVING, |point| receiving(*point));
 }
 
+/// Each checkpoint is a flush, and RocksDB stalls writes after many of them.
+#[test]
+fn a_member_that_stays_down_costs_the_leader_few_checkpoints() -> Result<()> {
+    let mut members = Members::new(3)?;
+    members.start_all(Some((Point::CheckpointAfterMake, 5)))?;
+    let (leader, down) = (members.leader()?, members.follower()?);
+    members.kill(down)?;
+    let load = Load::start(members.endpoint(leader));
+    let written = load.wait_for(2 * PURGED_BEHIND, 4 * CATCH_UP);
+    load.stop();
+    written
+}
+
 #[test]
 fn a_leader_that_ends_while_it_sends_a_snapshot_loses_nothing() -> Result<()> {
     let mut members = Members::new(3)?;
