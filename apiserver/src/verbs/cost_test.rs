@@ -105,7 +105,7 @@ fn each_write_of_a_pod_takes_one_store_call_and_few_allocations() {
 
 #[test]
 #[expect(clippy::disallowed_fields, reason = "it tells which objects are packed")]
-fn similar_pods_are_packed_and_a_later_page_needs_no_store() {
+fn similar_pods_are_packed_and_a_later_page_comes_from_the_cache() {
     let server = Server::start();
     for name in ["a", "b", "c", "d"] {
         server.start_pod(name);

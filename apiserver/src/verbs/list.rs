@@ -180,7 +180,12 @@ async fn at_revision(
         if snapshot.last_change <= revision {
             return page(&snapshot, revision, selection, options.limit, after);
         }
-        if let Some(snapshot) = after.and_then(|_| resource.snapshot_at(revision)) {
+        // Only the store knows of a compaction that no API server made.
+        if let Some(snapshot) = after.and_then(|_| resource.snapshot_at(revision))
+            && Box::pin(api.store.of(&target.kind).range(api.store.prefix().into(), Vec::new(), 1, revision))
+                .await
+                .is_ok()
+        {
             return page(&snapshot, revision, selection, options.limit, after);
         }
     }
