@@ -21,6 +21,8 @@ use crate::limits;
 use crate::request::User;
 use crate::sharing::{Budget, Consumer, Share};
 
+pub use crate::compat::encoding::{Part, chunked};
+
 pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 pub type Body = UnsyncBoxBody<Bytes, BoxError>;
 pub type Answer = Response<Body>;
@@ -255,26 +257,6 @@ pub fn gzip(answer: Answer, size_bytes: usize) -> Answer {
         });
     Response::from_parts(parts, stream(chunks))
 }
-
-/// Pieces of about a chunk's size, joined from parts that are made one by one.
-pub fn chunked<I>(mut parts: I) -> impl Stream<Item = Result<Bytes, BoxError>> + Send
-where
-    I: Iterator<Item = Part> + Send + 'static,
-{
-    futures::stream::iter(std::iter::from_fn(move || {
-        let mut chunk = BytesMut::with_capacity(limits::LIST_CHUNK_BYTES + 4096);
-        while chunk.len() < limits::LIST_CHUNK_BYTES {
-            match parts.next() {
-                Some(part) => part(&mut chunk),
-                None => break,
-            }
-        }
-        (!chunk.is_empty()).then(|| Ok(chunk.freeze()))
-    }))
-}
-
-/// Writes itself to the end of a chunk.
-pub type Part = Box<dyn FnOnce(&mut BytesMut) + Send>;
 
 #[cfg(test)]
 mod tests {

@@ -1,5 +1,7 @@
 //! Re-exports the paths that released programs import.
 
+pub(crate) mod encoding;
+
 pub use balsa_kinds::{custom, warnings};
 pub use balsa_schema::{self as schema, error, protobuf};
 

@@ -13,6 +13,8 @@ use super::object::CachedObject;
 use super::topics::{Topic, Topics};
 use crate::limits;
 
+pub use crate::compat::encoding::watch_line;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EventKind {
     Added,
@@ -51,12 +53,7 @@ impl Event {
         self.object.revision
     }
 
-    /// `{"type":…,"object":…}` and a line feed, as seen by a watcher for whom the event is `kind`.
-    pub fn json_line(&self, kind: EventKind) -> Bytes {
-        watch_line(kind.word(), &self.object)
-    }
-
-    /// The same in protobuf.
+    /// The event in protobuf, as seen by a watcher for whom it is `kind`.
     pub fn frame(&self, kind: EventKind, form: &Form) -> Result<Bytes, ProtobufError> {
         if let Some(frame) = self.frame.get().filter(|_| kind == self.kind) {
             return Ok(frame.clone());
@@ -65,11 +62,6 @@ impl Event {
         form.write_event(kind.word(), &self.object.json(), &mut out)?;
         let frame = out.freeze();
         Ok(if kind == self.kind { self.frame.get_or_init(|| frame).clone() } else { frame })
-    }
-
-    /// The object of the line.
-    pub fn json_object(&self) -> Bytes {
-        self.object.json()
     }
 
     fn weight(&self) -> usize {
@@ -82,12 +74,6 @@ const LINE_OBJECT: &[u8] = b"\",\"object\":";
 const LINE_END: &[u8] = b"}\n";
 
 /// One line of a JSON watch.
-pub fn watch_line(word: &str, object: &CachedObject) -> Bytes {
-    let mut out = BytesMut::with_capacity(object.json_len() + 40);
-    write_watch_line(word, object, &mut out);
-    out.freeze()
-}
-
 pub(crate) fn write_watch_line(word: &str, object: &CachedObject, out: &mut BytesMut) {
     out.put_slice(LINE_START);
     out.put_slice(word.as_bytes());
