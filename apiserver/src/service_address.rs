@@ -52,7 +52,7 @@ impl ServicePort {
         let kind =
             kinds::lookup("discovery.k8s.io", "v1", "endpointslices").expect("slices are in the table");
         let mut slices = reader.list(kind, &self.namespace);
-        slices.retain(|slice| slice.labels.get(SERVICE_NAME) == Some(&self.name));
+        slices.retain(|slice| slice.labels().get(SERVICE_NAME) == Some(&self.name));
         slices
     }
 

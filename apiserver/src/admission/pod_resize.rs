@@ -21,7 +21,7 @@ pub(super) fn validate(ctx: &AdmissionContext<'_>, pod: &Value, old: Option<&Val
         let cause = StatusCause { reason: reason.to_owned(), ..StatusCause::default() };
         Err(ctx.forbidden(&why).with_causes(vec![cause]))
     };
-    if let Some(system) = node.labels.get("kubernetes.io/os").filter(|system| *system != "linux") {
+    if let Some(system) = node.labels().get("kubernetes.io/os").filter(|system| *system != "linux") {
         let why = format!("pod resize is only supported on linux nodes, node {name:?} is {system:?}");
         return refuse("UnsupportedPlatform", why);
     }

@@ -20,7 +20,7 @@ pub(super) fn admit(ctx: &AdmissionContext<'_>, pod: &mut Value) -> Result<(), A
     };
     let Some(node) = node else { return Ok(()) };
     for label in LABELS {
-        if let Some(value) = node.labels.get(*label) {
+        if let Some(value) = node.labels().get(*label) {
             set(child(child(pod, "metadata"), "labels"), label, value.as_str());
         }
     }

@@ -40,7 +40,7 @@ pub(super) async fn ensure_all(api: &Api) -> Result<(), ApiError> {
 /// Removes the entry of a version that is switched off. This happens only at the start: another server may still serve it.
 async fn withdraw(api: &Api, name: String) -> Result<(), ApiError> {
     let found = api.guess(&target("apiregistration.k8s.io", "v1", "apiservices", "", &name)?).await?;
-    match found.filter(|object| object.labels.get(LABEL).is_some_and(|value| value == ON_START)) {
+    match found.filter(|object| object.labels().get(LABEL).is_some_and(|value| value == ON_START)) {
         Some(object) => act(api, Action::Delete(name, object.uid.to_string())).await,
         None => Ok(()),
     }
@@ -107,7 +107,7 @@ fn plan<'o>(wanted: &Objects, present: impl Iterator<Item = &'o CachedObject>) -
     let mut actions = Vec::new();
     for object in present {
         let wanted = missing.remove(object.name.as_str());
-        if object.labels.get(LABEL).map(String::as_str) != Some(ALWAYS) {
+        if object.labels().get(LABEL).map(String::as_str) != Some(ALWAYS) {
             continue;
         }
         match wanted {

@@ -78,7 +78,8 @@ pub(super) async fn refresh(api: &Api, identity: &Identity) -> Result<(), ApiErr
 
 async fn remove_expired(api: &Api, own: &Target, now: Timestamp) {
     for lease in api.cache.list(&own.kind, &own.namespace) {
-        if lease.labels.get(LABEL).is_none_or(|value| value != COMPONENT) || !is_expired(&lease.value(), now)
+        if lease.labels().get(LABEL).is_none_or(|value| value != COMPONENT)
+            || !is_expired(&lease.value(), now)
         {
             continue;
         }

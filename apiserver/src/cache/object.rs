@@ -1,6 +1,6 @@
 //! One object as the cache holds it: its stored bytes, and what selectors and watches need, extracted once.
 
-#![expect(clippy::disallowed_fields, reason = "this module unpacks `bytes`")]
+#![expect(clippy::disallowed_fields, reason = "this module packs them")]
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -39,7 +39,9 @@ pub struct CachedObject {
     pub namespace: SmolStr,
     pub name: SmolStr,
     pub uid: SmolStr,
+    /// It is empty in the private cache of a running server, whose objects share their labels.
     pub labels: BTreeMap<String, String>,
+    shared_labels: Option<Arc<BTreeMap<String, String>>>,
     /// The store holds other bytes than `bytes`: protobuf, another version, or a form without today's defaults.
     pub has_stale_encoding: bool,
     /// Selectable fields other than name and namespace.
@@ -87,6 +89,7 @@ impl CachedObject {
             name: text("name"),
             uid: text("uid"),
             labels: labels_of(metadata),
+            shared_labels: None,
             has_stale_encoding: false,
             fields: fields_of(kind, value),
             item_bytes: OnceLock::new(),
@@ -98,6 +101,11 @@ impl CachedObject {
         let near = near.iter().flatten();
         if let Some(other) = near.clone().next() {
             self.fields.share_names(&other.fields);
+        }
+        if !self.labels.is_empty() {
+            let own = std::mem::take(&mut self.labels);
+            let equal = near.clone().flat_map(|other| &other.shared_labels).find(|labels| ***labels == own);
+            self.shared_labels = Some(equal.cloned().unwrap_or_else(|| Arc::new(own)));
         }
         self.packed = packer
             .pack(&self.bytes, near.map(|other| other.packed.as_ref().map_or(&other.bytes, Packed::model)));
@@ -114,6 +122,10 @@ impl CachedObject {
     /// JSON as this server stores it.
     pub(crate) fn stored(&self) -> Cow<'_, [u8]> {
         self.packed.as_ref().map_or(Cow::Borrowed(&self.bytes), |packed| packed.unpack().into())
+    }
+
+    pub(crate) fn labels(&self) -> &BTreeMap<String, String> {
+        self.shared_labels.as_deref().unwrap_or(&self.labels)
     }
 
     /// The length of [`Self::stored`].

@@ -44,8 +44,8 @@ impl<'a> Item<'a> {
             "timestamp": meta::format_time(Timestamp::from_millisecond(self.total.at_millis).unwrap_or_default()),
             "window": format!("{}s", self.total.window_millis as f64 / 1e3),
         });
-        if !self.object.labels.is_empty() {
-            value["metadata"]["labels"] = json!(self.object.labels);
+        if !self.object.labels().is_empty() {
+            value["metadata"]["labels"] = json!(self.object.labels());
         }
         if resource.is_namespaced {
             value["metadata"]["namespace"] = json!(self.object.namespace);

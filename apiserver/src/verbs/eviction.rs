@@ -118,7 +118,7 @@ impl Eviction<'_> {
     async fn budgets(&self, pod: &CachedObject) -> Result<Vec<Arc<CachedObject>>, ApiError> {
         let all = Selection::everything(&self.pod.namespace);
         let listed = list(self.api, &self.budget("")?, &all, &ListOptions::default()).await?;
-        let selects = |budget: &Arc<CachedObject>| budget::selects(&budget.value(), &pod.labels);
+        let selects = |budget: &Arc<CachedObject>| budget::selects(&budget.value(), pod.labels());
         Ok(listed.items.into_iter().filter(selects).collect())
     }
 

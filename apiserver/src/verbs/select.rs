@@ -76,7 +76,7 @@ impl Selection {
     pub fn matches(&self, object: &CachedObject) -> bool {
         (self.namespace.is_empty() || object.namespace == self.namespace)
             && (self.fields.is_everything() || self.fields.matches_with(|field| object.field(field)))
-            && (self.labels.is_everything() || self.labels.matches(&object.labels))
+            && (self.labels.is_everything() || self.labels.matches(object.labels()))
     }
 }
 

@@ -72,7 +72,7 @@ pub(super) async fn validate(
 /// None: there is no such namespace.
 fn policy_of(ctx: &AdmissionContext<'_>) -> Result<Option<Policy>, ApiError> {
     let Some(namespace) = ctx.get("", "namespaces", "", ctx.namespace)? else { return Ok(None) };
-    let label = |key: &str| namespace.labels.get(key).map(String::as_str);
+    let label = |key: &str| namespace.labels().get(key).map(String::as_str);
     Ok(Some(Policy::of(label, &ctx.config.pod_security.defaults).0))
 }
 
