@@ -28,12 +28,12 @@ use tracing::Instrument;
 
 use self::outbox::Outbox;
 use self::progress::Progress;
-use self::subscription::Subscription;
+use self::subscription::{Opening, Subscription};
 use super::call::Call;
 use crate::http::logging::watch_span;
+use crate::limits;
 use crate::pipeline::SharedApi;
 use crate::sharing::Share;
-use crate::{limits, serving};
 
 /// A subscription holds its selectors as they came, as authorized, and parsed.
 const COPIES_OF_REQUEST: usize = 4;
@@ -111,15 +111,15 @@ impl Session {
         };
         let token = CancellationToken::new();
         self.subscriptions.insert(create.watch_id, token.clone());
-        let (api, call, out) = (self.api.clone(), self.caller.next(), self.out.clone());
-        let mut subscription = Subscription::new(api, call, create, out, self.progress.clone());
+        let opening = Box::new(Opening { call: self.caller.next(), create, progress: self.progress.clone() });
+        let mut subscription = Subscription::new(self.api.clone(), self.out.clone(), &opening);
         // Authorization may take its time, and must not keep the other watches of the stream.
         let watching = async move {
             // Held until the last answer is queued: a client that does not read leaves no free tasks behind.
             let _share = share;
-            subscription.run(token).await;
+            subscription.run(opening, token).await;
         };
-        tokio::spawn(serving::request(watching).instrument(watch_span()));
+        tokio::spawn(watching.instrument(watch_span()));
     }
 
     fn make_room(&mut self, create: &pb::WatchCreate) -> Result<Share, ApiError> {

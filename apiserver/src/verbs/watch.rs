@@ -281,9 +281,11 @@ impl Watcher {
             self.paused_until = Some(Instant::now() + pause.min(limits::WATCH_PAUSE_MAX));
         }
         let selection = &self.selection;
-        let seen = self.batch.iter().filter_map(|event| Some((seen_as(selection, event)?, event)));
-        out.extend(seen.map(|(kind, event)| Given::Event(kind, event.clone())));
-        Ok(self.batch.len() == limits::WINDOW_BATCH)
+        let is_full = self.batch.len() == limits::WINDOW_BATCH;
+        out.extend(
+            self.batch.drain(..).filter_map(|event| Some(Given::Event(seen_as(selection, &event)?, event))),
+        );
+        Ok(is_full)
     }
 
     /// Brings what was taken into the version of `kind`, and selects by the fields that only this version has.

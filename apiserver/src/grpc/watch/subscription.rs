@@ -12,13 +12,14 @@ use tokio_util::sync::CancellationToken;
 
 use super::outbox::{Closed, Outbox};
 use super::progress::Progress;
+use crate::audit::AuditContext;
 use crate::cache::EventKind;
 use crate::flowcontrol::Listing;
 use crate::grpc::call::Call;
 use crate::grpc::{Selected, Selectors, placed, pod_addresses, selected, to_status};
 use crate::http::render;
 use crate::http::resource::note_deprecation;
-use crate::metrics::{Manner, Sent, Subject};
+use crate::metrics::{LongRunning, Manner, Sent, Subject};
 use crate::negotiate::META_V1;
 use crate::pipeline::SharedApi;
 use crate::verbs::select::Selection;
@@ -29,13 +30,28 @@ pub struct Subscription {
     api: SharedApi,
     /// The cache of the watched kind, once that is known.
     cache: crate::cache::Cache,
-    call: Call,
-    create: pb::WatchCreate,
+    watch_id: u64,
     form: Form,
     began: Instant,
     out: Outbox,
-    progress: Arc<Progress>,
     reports: watch::Receiver<u64>,
+}
+
+/// What a subscription needs only to open.
+pub struct Opening {
+    pub call: Call,
+    pub create: pb::WatchCreate,
+    pub progress: Arc<Progress>,
+}
+
+/// What an open subscription keeps.
+struct Opened {
+    kind: Arc<Kind>,
+    watcher: Watcher,
+    sent: Sent,
+    _counted: LongRunning,
+    /// Its events end when it is dropped.
+    _audit: AuditContext,
 }
 
 /// The part of each object that is sent.
@@ -60,13 +76,7 @@ impl From<Closed> for End {
 }
 
 impl Subscription {
-    pub fn new(
-        api: SharedApi,
-        call: Call,
-        create: pb::WatchCreate,
-        out: Outbox,
-        progress: Arc<Progress>,
-    ) -> Subscription {
+    pub fn new(api: SharedApi, out: Outbox, Opening { create, progress, .. }: &Opening) -> Subscription {
         let form = match create.projection() {
             // The caller may see no more, whichever projection it asks for.
             _ if create.target.as_ref().is_some_and(pod_addresses::is_meant) => Form::PodAddresses,
@@ -76,20 +86,24 @@ impl Subscription {
         Subscription {
             cache: api.cache.clone(),
             api,
-            call,
-            create,
+            watch_id: create.watch_id,
             form,
             began: Instant::now(),
             out,
             reports: progress.subscribe(),
-            progress,
         }
     }
 
     /// Cancels `token` before its last answer, so that the client may use the id again as soon as it reads that.
-    pub async fn run(&mut self, token: CancellationToken) {
-        let end = token.run_until_cancelled(self.serve()).await;
+    ///
+    /// Each node has a dozen subscriptions, which mostly wait. So all steps but the wait are boxed, and hold no memory meanwhile.
+    pub async fn run(&mut self, opening: Box<Opening>, token: CancellationToken) {
+        let end = token.run_until_cancelled(self.serve(opening)).await;
         token.cancel();
+        Box::pin(self.finish(end)).await;
+    }
+
+    async fn finish(&self, end: Option<End>) {
         match end {
             None | Some(End::Closed) => {}
             Some(End::Compacted) => {
@@ -97,42 +111,59 @@ impl Subscription {
                 let _ = self.tell(Told::Compacted(mark)).await;
             }
             Some(End::Failed(error)) if error.code() == 401 => self.out.fail(to_status(&error)),
-            Some(End::Failed(error)) => self.out.end(self.create.watch_id, &error).await,
+            Some(End::Failed(error)) => self.out.end(self.watch_id, &error).await,
         }
     }
 
-    async fn serve(&mut self) -> End {
-        let opened = self.open_in_turn().await;
-        if let Some(subject) = serving::subject() {
-            self.api.metrics.requests.count(&subject, opened.as_ref().map_or_else(ApiError::code, |_| 200));
-        }
-        let (selected, mut watcher) = match opened {
+    async fn serve(&mut self, opening: Box<Opening>) -> End {
+        let mut opened = match Box::pin(serving::request(self.start(opening))).await {
             Ok(opened) => opened,
-            Err(error) => {
-                self.call.ends(0, Err(&error)).await;
-                return if error.code() == 410 { End::Compacted } else { End::Failed(error) };
-            }
+            Err(end) => return end,
         };
-        let Selected { info, target, .. } = &*selected;
-        let metrics = &self.api.metrics;
-        let _open = metrics.requests.run_long(&Subject::of(info, Some(&target.kind), Manner::default()));
-        let sent = metrics.watches.begin(&target.kind, &target.namespace, &target.name);
-        note_deprecation(target, &self.call.audit());
-        self.call.starts().await;
         loop {
-            if let Err(end) = self.step(&target.kind, &mut watcher, &sent).await {
+            let report = self.wait(&mut opened).await;
+            if let Err(end) = Box::pin(self.send(&mut opened, report)).await {
                 return end;
             }
         }
     }
 
-    async fn open_in_turn(&mut self) -> Result<(Arc<Selected>, Watcher), ApiError> {
+    async fn start(&mut self, opening: Box<Opening>) -> Result<Box<Opened>, End> {
+        let opened = self.open_in_turn(&opening).await;
+        if let Some(subject) = serving::subject() {
+            self.api.metrics.requests.count(&subject, opened.as_ref().map_or_else(ApiError::code, |_| 200));
+        }
+        let (selected, watcher) = match opened {
+            Ok(opened) => opened,
+            Err(error) => {
+                opening.call.ends(0, Err(&error)).await;
+                return Err(if error.code() == 410 { End::Compacted } else { End::Failed(error) });
+            }
+        };
+        let Selected { info, target, .. } = &*selected;
+        let metrics = &self.api.metrics;
+        let _counted = metrics.requests.run_long(&Subject::of(info, Some(&target.kind), Manner::default()));
+        let sent = metrics.watches.begin(&target.kind, &target.namespace, &target.name);
+        note_deprecation(target, &opening.call.audit());
+        opening.call.starts().await;
+        Ok(Box::new(Opened {
+            kind: target.kind.clone(),
+            watcher,
+            sent,
+            _counted,
+            _audit: opening.call.audit(),
+        }))
+    }
+
+    async fn open_in_turn(&mut self, opening: &Opening) -> Result<(Arc<Selected>, Watcher), ApiError> {
         let api = self.api.clone();
         let slots = &api.flow.capacity().opening_watches;
-        let turn =
-            if self.call.is_from_node() { Some(slots.acquire(&self.call.consumer()).await) } else { None };
-        // Boxed, so that a subscription that runs for an hour does not keep the memory of its start.
-        let mut opening = Box::pin(self.open());
+        let turn = if opening.call.is_from_node() {
+            Some(slots.acquire(&opening.call.consumer()).await)
+        } else {
+            None
+        };
+        let mut opening = std::pin::pin!(self.open(opening));
         while turn.is_some() {
             match tokio::time::timeout(limits::OPENING_TURN, &mut opening).await {
                 Ok(opened) => return opened,
@@ -144,12 +175,12 @@ impl Subscription {
         opening.await
     }
 
-    async fn open(&mut self) -> Result<(Arc<Selected>, Watcher), ApiError> {
-        let (api, create) = (&self.api, &self.create);
+    async fn open(&mut self, opening: &Opening) -> Result<(Arc<Selected>, Watcher), ApiError> {
+        let (api, create) = (&self.api, &opening.create);
         let selectors = Selectors { field: &create.field_selector, label: &create.label_selector };
-        let found = Arc::new(selected(api, &self.call, "watch", create.target.clone(), selectors).await?);
+        let found = Arc::new(selected(api, &opening.call, "watch", create.target.clone(), selectors).await?);
         self.cache = api.cache.of(&found.target.kind).clone();
-        self.progress.grant(found.clone());
+        opening.progress.grant(found.clone());
         let selection = Selection::parse(&found.target, &create.label_selector, &create.field_selector)?;
         let start = match create.resource_version {
             0 => Start::State { at_least: None, marks_end: true },
@@ -162,12 +193,19 @@ impl Subscription {
         Ok((found, watcher))
     }
 
-    /// Waits for events or a revision to report, and sends them.
-    async fn step(&mut self, kind: &Kind, watcher: &mut Watcher, sent: &Sent) -> Result<(), End> {
-        let report = tokio::select! {
-            () = watcher.ready() => None,
-            Ok(()) = self.reports.changed() => { let main = *self.reports.borrow_and_update(); Some(if self.api.store.is_overridden(kind) { self.cache.revision() } else { main }) }
-        };
+    /// Waits for events, or returns a revision to report.
+    async fn wait(&mut self, opened: &mut Opened) -> Option<u64> {
+        tokio::select! {
+            () = opened.watcher.ready() => None,
+            Ok(()) = self.reports.changed() => { let main = *self.reports.borrow_and_update(); Some(if self.api.store.is_overridden(&opened.kind) { self.cache.revision() } else { main }) }
+        }
+    }
+
+    async fn send(
+        &self,
+        Opened { kind, watcher, sent, .. }: &mut Opened,
+        report: Option<u64>,
+    ) -> Result<(), End> {
         while self.send_batch(kind, watcher, sent).await? {}
         if let Some(revision) = report {
             self.tell(Told::Progress(pb::WatchMark { resource_version: watcher.bookmark(revision) })).await?;
@@ -185,7 +223,7 @@ impl Subscription {
             all => (all, None),
         };
         while !rest.is_empty() {
-            self.out.send(self.create.watch_id, || self.chunk(kind, &mut rest, sent)).await?;
+            self.out.send(self.watch_id, || self.chunk(kind, &mut rest, sent)).await?;
         }
         if let Some(resource_version) = synced {
             sent.state(self.began.elapsed());
@@ -224,6 +262,22 @@ impl Subscription {
     }
 
     async fn tell(&self, told: Told) -> Result<(), Closed> {
-        self.out.send(self.create.watch_id, || told).await
+        self.out.send(self.watch_id, || told).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_subscription_that_waits_is_small() {
+        fn size_of_future<F>(
+            _: impl Fn(&'static mut Subscription, Box<Opening>, CancellationToken) -> F,
+        ) -> usize {
+            size_of::<F>()
+        }
+        let bytes = size_of_future(Subscription::run) + size_of::<Subscription>() + size_of::<Opened>();
+        assert!(bytes <= 1536, "{bytes}");
     }
 }
