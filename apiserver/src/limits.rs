@@ -213,6 +213,10 @@ pub const HTTP2_STREAMS: u32 = 1000;
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// After the shutdown signal, open requests have this long to end.
 pub const SHUTDOWN_GRACE: Duration = Duration::from_secs(5);
+/// Within that time, the connections that close last wait this long for the others.
+pub(crate) const LAST_CONNECTIONS_WAIT: Duration = Duration::from_secs(4);
+/// A resource with more objects is freed on a thread that the process does not wait for when it ends.
+pub(crate) const FREED_IN_PLACE_OBJECTS: usize = 10_000;
 /// Subscriptions per gRPC watch stream: one component watches at most every resource a few times.
 pub const SUBSCRIPTIONS_PER_STREAM: usize = 1024;
 /// Answers queued per gRPC watch stream before its subscriptions wait.

@@ -97,13 +97,25 @@ pub struct ResourceCache {
     pub prefix: SmolStr,
     /// The kind whose hooks read stored objects.
     pub kind: Arc<Kind>,
-    snapshot: ArcSwap<Snapshot>,
+    snapshot: Current,
     indexes: Mutex<Indexes>,
     news: watch::Sender<u64>,
     /// Changes so far.
     events: AtomicU64,
     /// Set when the reflector stops updating this one. `None` inside means that the resource was removed.
     successor: OnceLock<Option<Arc<ResourceCache>>>,
+}
+
+struct Current(ArcSwap<Snapshot>);
+
+impl Drop for Current {
+    fn drop(&mut self) {
+        let snapshot = self.0.swap(Arc::default());
+        if snapshot.objects.len() > crate::limits::FREED_IN_PLACE_OBJECTS {
+            // If no thread can start, they are freed here.
+            let _ = std::thread::Builder::new().name("free".into()).spawn(|| drop(snapshot));
+        }
+    }
 }
 
 struct Indexes {
@@ -118,7 +130,7 @@ impl ResourceCache {
             packer: None,
             prefix: SmolStr::new(prefix),
             kind,
-            snapshot: ArcSwap::from_pointee(Snapshot::default()),
+            snapshot: Current(ArcSwap::default()),
             indexes: Mutex::new(Indexes { window: Window::new(0), by_node: ByNode::default() }),
             news: watch::channel(0).0,
             events: AtomicU64::new(0),
@@ -143,7 +155,10 @@ impl ResourceCache {
     pub(crate) fn snapshot_at(&self, revision: u64) -> Option<Snapshot> {
         let (mut snapshot, later) = {
             let window = &self.indexes.lock().window;
-            (Snapshot::clone(&self.snapshot.load()), window.all_from(window.position_after(revision).ok()?)?)
+            (
+                Snapshot::clone(&self.snapshot.0.load()),
+                window.all_from(window.position_after(revision).ok()?)?,
+            )
         };
         for event in later.iter().rev() {
             match &event.previous {
@@ -156,7 +171,7 @@ impl ResourceCache {
 
     pub fn snapshot(&self) -> Arc<Snapshot> {
         // Loaded first, because `retire` empties it after setting the successor.
-        let own = self.snapshot.load_full();
+        let own = self.snapshot.0.load_full();
         self.successor.get().and_then(Option::as_ref).map_or(own, |successor| successor.snapshot())
     }
 
@@ -263,8 +278,8 @@ impl ResourceCache {
     }
 
     fn show(&self, snapshot: Snapshot, indexes: MutexGuard<'_, Indexes>) {
-        let version = self.snapshot.load().version + 1;
-        let _freed_after_the_lock = self.snapshot.swap(Arc::new(Snapshot { version, ..snapshot }));
+        let version = self.snapshot.0.load().version + 1;
+        let _freed_after_the_lock = self.snapshot.0.swap(Arc::new(Snapshot { version, ..snapshot }));
         drop(indexes);
         self.news.send_modify(|count| *count += 1);
     }
