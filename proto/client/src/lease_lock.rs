@@ -19,6 +19,8 @@ use super::api::Client;
 use super::error::Error;
 
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
+/// A failed renewal is tried this often in a retry period, so that the leader reaches a restarted server before most nodes.
+const RETRIES_PER_PERIOD: u32 = 8;
 
 /// The durations of an election; each must be shorter than the one before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +36,13 @@ impl Default for LeaseTiming {
     fn default() -> Self {
         let [lease_duration, renew_deadline, retry_period] = [15, 10, 2].map(Duration::from_secs);
         Self { lease_duration, renew_deadline, retry_period }
+    }
+}
+
+impl LeaseTiming {
+    /// When the leader stops, after a renewal that has just been answered. Others may have seen it since it was `sent`.
+    fn deadline(self, sent: Instant) -> Instant {
+        (Instant::now() + self.renew_deadline).min(sent + (self.renew_deadline + self.lease_duration) / 2)
     }
 }
 
@@ -75,17 +84,17 @@ impl LeaseLock {
         F: FnOnce(CancellationToken) -> Fut,
         Fut: Future<Output = ()>,
     {
-        tokio::select! {
+        let deadline = tokio::select! {
             () = shutdown.cancelled() => return false,
-            () = self.acquire() => {}
-        }
+            deadline = self.acquire() => deadline,
+        };
         tracing::info!(lease = %self.name, identity = %self.identity, "leading");
         let leading = shutdown.child_token();
         let work = on_leading(leading.clone());
         tokio::pin!(work);
         let (ended, lost) = tokio::select! {
             () = &mut work => (true, false),
-            () = self.keep() => (false, !shutdown.is_cancelled()),
+            () = self.keep(deadline) => (false, !shutdown.is_cancelled()),
             () = shutdown.cancelled() => (false, false),
         };
         leading.cancel();
@@ -102,11 +111,13 @@ impl LeaseLock {
         lost
     }
 
-    async fn acquire(&mut self) {
+    /// Returns the deadline of the first renewal.
+    async fn acquire(&mut self) -> Instant {
         loop {
+            let sent = Instant::now();
             match self.try_take().await {
-                Ok(true) => return,
-                Ok(false) => {}
+                Ok(true) if sent.elapsed() < self.timing.renew_deadline => return self.timing.deadline(sent),
+                Ok(_) => {}
                 Err(error) => tracing::debug!(lease = %self.name, %error, "cannot take the lease yet"),
             }
             tokio::time::sleep(self.timing.retry_period).await;
@@ -114,16 +125,19 @@ impl LeaseLock {
     }
 
     /// Returns when the lease could not be renewed within the deadline.
-    async fn keep(&mut self) {
-        let mut renewed = Instant::now();
+    async fn keep(&mut self, mut deadline: Instant) {
+        let mut pause = self.timing.retry_period;
         loop {
-            let deadline = renewed + self.timing.renew_deadline;
-            tokio::time::sleep_until(deadline.min(Instant::now() + self.timing.retry_period)).await;
-            let attempt = tokio::time::timeout_at(deadline, self.try_take()).await;
-            match attempt {
-                Ok(Ok(true)) => renewed = Instant::now(),
+            tokio::time::sleep_until(deadline.min(Instant::now() + pause)).await;
+            let sent = Instant::now();
+            match tokio::time::timeout_at(deadline, self.try_take()).await {
+                Ok(Ok(true)) => {
+                    (deadline, pause) =
+                        (self.timing.deadline(sent), self.timing.retry_period.saturating_sub(sent.elapsed()))
+                }
                 Ok(Ok(false)) => return,
-                Ok(Err(error)) if renewed.elapsed() < self.timing.renew_deadline => {
+                Ok(Err(error)) if Instant::now() < deadline => {
+                    pause = self.timing.retry_period / RETRIES_PER_PERIOD;
                     tracing::debug!(lease = %self.name, %error, "renewal failed; trying again");
                 }
                 Ok(Err(_)) | Err(_) => return,
@@ -224,5 +238,18 @@ impl LeaseLock {
         if let Err(error) = self.client.update(&lease).await {
             tracing::debug!(lease = %self.name, %error, "lease not released; it will expire");
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_late_answer_does_not_let_the_leader_outlast_its_lease() {
+        let (timing, sent) = (LeaseTiming::default(), Instant::now());
+        assert_eq!(timing.deadline(sent), sent + timing.renew_deadline);
+        tokio::time::advance(timing.renew_deadline - timing.retry_period).await;
+        assert!(timing.deadline(sent) < sent + timing.lease_duration);
     }
 }
