@@ -188,17 +188,20 @@ fn chunks(
     write: impl Fn(usize, &CachedObject, &mut BytesMut) + Send,
     tail: &'static [u8],
 ) -> impl Iterator<Item = BytesMut> + Send {
-    let (mut next, mut objects) = (Some(head), objects.into_iter().enumerate().peekable());
+    let (mut next, mut written, mut objects) = (Some(head), 0, objects.into_iter());
     std::iter::from_fn(move || {
-        let mut chunk = next.take()?;
-        let each = objects.peek().map_or(0, |(_, object)| object.json_len() + 1);
+        let (mut chunk, first) = (next.take()?, written);
+        let each = objects.as_slice().first().map_or(0, |object| object.json_len() + 1);
         chunk.reserve((each * objects.len()).min(limits::LIST_CHUNK_BYTES + each));
         while chunk.len() < limits::LIST_CHUNK_BYTES
-            && let Some((index, object)) = objects.next()
+            && let Some(object) = objects.as_slice().get(written - first)
         {
-            write(index, &object, &mut chunk);
+            write(written, object, &mut chunk);
+            written += 1;
         }
-        match objects.peek() {
+        // Not between the copies: each atomic write would wait for the cache misses before it.
+        objects.by_ref().take(written - first).for_each(drop);
+        match objects.as_slice().first() {
             Some(_) => next = Some(BytesMut::new()),
             None => chunk.put_slice(tail),
         }
