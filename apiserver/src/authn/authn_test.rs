@@ -336,3 +336,27 @@ fn a_token_of_a_secret_counts_while_the_secret_holds_it() {
         assert_eq!(name.as_deref(), counts.then_some("system:serviceaccount:a:bot"), "{case}");
     }
 }
+
+#[test]
+fn a_remembered_token_still_needs_its_audience_its_account_and_its_key() {
+    let (world, other) = (world(), world());
+    let token = token(&world, json!({})).unwrap();
+    let keys =
+        |world: &World| Arc::new(TokenKeys::from_pem(&world.pki.token_key().private_pem, &[]).unwrap());
+    let verifier = super::token::TokenVerifier {
+        keys: keys(&world).into(),
+        issuers: vec![ISSUER.into()],
+        api_audiences: Vec::new(),
+        reader: world.reader.clone(),
+    };
+    let counts_for = |audience: &str| verifier.authenticate_for(&token, &[audience.into()]).is_some();
+    assert!(counts_for(ISSUER));
+    assert_eq!(verifier.keys.load().verified.lock().len(), 1);
+    assert!(!counts_for("vault"));
+    for (uid, counts) in [("of a new account", false), ("uid-sa", true)] {
+        world.reader.put("serviceaccounts", &object("ServiceAccount", "a", "bot", uid, json!({})));
+        assert_eq!(counts_for(ISSUER), counts);
+    }
+    verifier.keys.store(keys(&other));
+    assert!(!counts_for(ISSUER));
+}

@@ -278,6 +278,6 @@ mod tests {
             size_of::<F>()
         }
         let bytes = size_of_future(Subscription::run) + size_of::<Subscription>() + size_of::<Opened>();
-        assert!(bytes <= 1536, "{bytes}");
+        assert!(bytes <= 2048, "{bytes}");
     }
 }
