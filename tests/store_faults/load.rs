@@ -279,12 +279,12 @@ pub fn defragment(endpoint: &str) -> Result<()> {
     })
 }
 
-fn connect(endpoint: &str) -> Channel {
+pub fn connect(endpoint: &str) -> Channel {
     let endpoint = Endpoint::from_shared(endpoint.to_owned()).expect("the URL is our own");
     endpoint.timeout(REQUEST_TIMEOUT).connect_lazy()
 }
 
-fn run<T>(work: impl Future<Output = T>) -> T {
+pub fn run<T>(work: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
     runtime.expect("a runtime starts").block_on(work)
 }

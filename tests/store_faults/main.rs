@@ -12,3 +12,4 @@ mod pause;
 mod power;
 mod secrets;
 mod settings;
+mod wake_ups;

@@ -145,7 +145,7 @@ impl Members {
         })
     }
 
-    fn process(&mut self, member: usize) -> &mut Process {
+    pub fn process(&mut self, member: usize) -> &mut Process {
         self.processes[member].as_mut().expect("the member was started")
     }
 }

@@ -218,6 +218,40 @@ mod tests {
         RunningCluster { cluster_id: 7, members: urls.iter().enumerate().map(member).collect() }
     }
 
+    #[tokio::test]
+    async fn a_member_joins_although_the_first_answer_lacks_it() {
+        use tokio::io::{AsyncReadExt, AsyncWriteExt};
+        let listen = async || tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let listeners = [listen().await, listen().await];
+        let [a, c] =
+            listeners.each_ref().map(|listener| format!("http://{}", listener.local_addr().unwrap()));
+        let all = running(&[&a, &c, "http://b:1"]).members;
+        // The current member answers only once `place` has checked that the lagging one is no etcd.
+        let probed = tokio_util::sync::CancellationToken::new();
+        for (listener, known) in listeners.into_iter().zip([2, 3]) {
+            let (page, probed) = (serde_json::to_string(&all[..known]).unwrap(), probed.clone());
+            let answer = format!(
+                "HTTP/1.1 200 OK\r\n{CLUSTER_ID_HEADER}: 7\r\ncontent-length: {}\r\n\r\n{page}",
+                page.len()
+            );
+            tokio::spawn(async move {
+                if known == 3 {
+                    probed.cancelled().await;
+                }
+                while let Ok((mut stream, _)) = listener.accept().await {
+                    let mut head = [0; 9];
+                    if stream.read_exact(&mut head).await.is_ok() && &head == b"GET /raft" {
+                        probed.cancel();
+                    }
+                    let _ = stream.write_all(answer.as_bytes()).await;
+                    let _ = stream.read_to_end(&mut Vec::new()).await;
+                }
+            });
+        }
+        let config = Config { joins_existing_cluster: true, ..config(&format!("a={a},b=http://b:1,c={c}")) };
+        assert_eq!(place(&config, &Connector::default()).await, Ok((7, 3)));
+    }
+
     #[test]
     fn a_joining_member_is_found_by_its_urls() {
         let flags = "a=http://a:1,b=http://b:1,b=http://b:2";

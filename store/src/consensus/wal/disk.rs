@@ -156,7 +156,7 @@ impl LogFile for File {
 
 /// Closing the file would not unlock it while a child process that is just starting has a copy of the descriptor.
 #[derive(Debug)]
-struct Lock(std::fs::File);
+struct Lock(File);
 
 impl Drop for Lock {
     fn drop(&mut self) {
