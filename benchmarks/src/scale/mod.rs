@@ -114,6 +114,7 @@ fn with_real_node(cluster: &Cluster, probe: &Probe, load: impl FnOnce() -> Resul
     probe.change(0)?;
     let _agent = Proxy::start(node_agent("nftables", dir.path())?, &cluster.side, &dir.path().join("log"))?;
     let first_rules = probe.seconds_until_first_rules();
+    let quiet = probe.changes_ms();
     std::thread::scope(|scope| {
         let changes = scope.spawn(|| probe.changes_ms());
         load()?;
@@ -121,8 +122,9 @@ fn with_real_node(cluster: &Cluster, probe: &Probe, load: impl FnOnce() -> Resul
             "\n| a real node | |\n|---|---|\n| from its start until its rules are in force, s | {:.1} |",
             first_rules?
         );
+        println!("| from an endpoint's change until its rule is in force, ms | {} |", quiet?);
         println!(
-            "| from an endpoint's change until its rule is in force, during that rollout, ms | {} |",
+            "| the same during that rollout and its lists, ms | {} |",
             changes.join().expect("it does not panic")?
         );
         Ok(())
