@@ -37,14 +37,14 @@ pub struct Subscription {
     reports: watch::Receiver<u64>,
 }
 
-/// What a subscription needs only to open.
+/// Holds the request, which is freed once the subscription is open.
 pub struct Opening {
     pub call: Call,
     pub create: pb::WatchCreate,
     pub progress: Arc<Progress>,
 }
 
-/// What an open subscription keeps.
+/// Holds the state of an open subscription.
 struct Opened {
     kind: Arc<Kind>,
     watcher: Watcher,
