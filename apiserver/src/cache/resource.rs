@@ -106,6 +106,7 @@ pub struct ResourceCache {
     successor: OnceLock<Option<Arc<ResourceCache>>>,
 }
 
+/// Frees a large snapshot on another thread, so that a server that restarts exits sooner.
 struct Current(ArcSwap<Snapshot>);
 
 impl Drop for Current {
