@@ -49,11 +49,13 @@ pub async fn create(access: &Access, nodes: usize, tenths: Range<usize>) -> Resu
         .await?;
     }
     for wave in Vec::from_iter(tenths.start * size / 2..tenths.end * size / 2).chunks(WAVE) {
-        send_all(
-            access,
-            wave.iter().flat_map(|number| application(&format!("team-{}", number / size), *number, wave[0])),
-        )
-        .await?;
+        let (companions, workloads): (Vec<_>, Vec<_>) = wave
+            .iter()
+            .map(|number| application(&format!("team-{}", number / size), *number, wave[0]))
+            .unzip();
+        // A busy kube-apiserver creates only a few Services a second, and their requests time out.
+        send_all(access, companions.into_iter().flatten()).await?;
+        send_all(access, workloads).await?;
         for (version, kind, field) in KINDS {
             let path = format!("/apis/{version}/{}s?labelSelector=wave%3D{}", kind.to_lowercase(), wave[0]);
             await_answer_every(POLL_PAUSE, access, &path, |list| {
@@ -73,7 +75,8 @@ fn template(name: &str) -> Value {
     json!({ "metadata": { "labels": { "app": name, "tier": "web" } }, "spec": objects::pod_spec() })
 }
 
-fn application(namespace: &str, number: usize, wave: usize) -> [Write; 4] {
+/// Returns the objects that go with a workload, and the workload.
+fn application(namespace: &str, number: usize, wave: usize) -> ([Write; 3], Write) {
     let (name, (version, kind, _)) = (format!("app-{number}"), KINDS[(number % 20).saturating_sub(17)]);
     let (mut template, selector) = (template(&name), json!({ "matchLabels": { "app": name } }));
     if number.is_multiple_of(10) {
@@ -102,7 +105,7 @@ fn application(namespace: &str, number: usize, wave: usize) -> [Write; 4] {
             &object,
         )
     };
-    [
+    let companions = [
         create("v1", "ConfigMap", "data", json!({ "SETTINGS": "name: value\n".repeat(170) })),
         create("v1", "Secret", "stringData", json!({ "KEY": "0123456789".repeat(100) })),
         create(
@@ -111,6 +114,6 @@ fn application(namespace: &str, number: usize, wave: usize) -> [Write; 4] {
             "spec",
             json!({ "selector": { "app": name }, "ports": [{ "port": 80, "targetPort": "http" }] }),
         ),
-        create(version, kind, "spec", spec),
-    ]
+    ];
+    (companions, create(version, kind, "spec", spec))
 }
