@@ -46,9 +46,9 @@ impl TunnelOffers {
             tasks.retain(|id, _| current.iter().any(|member| member.id == *id));
             for member in current.iter().filter(|member| member.id != self.own_id) {
                 tasks.entry(member.id).or_insert_with(|| {
-                    let stop = shutdown.child_token();
-                    tracker.spawn(self.clone().offer_until(member.id, stop.clone()));
-                    stop.drop_guard()
+                    let left = CancellationToken::new();
+                    tracker.spawn(self.clone().offer_until(member.id, left.clone(), shutdown.clone()));
+                    left.drop_guard()
                 });
             }
             if !matches!(shutdown.run_until_cancelled(members.changed()).await, Some(Ok(()))) {
@@ -57,14 +57,21 @@ impl TunnelOffers {
         }
     }
 
-    async fn offer_until(self, member: u64, stop: CancellationToken) {
+    async fn offer_until(self, member: u64, left: CancellationToken, shutdown: CancellationToken) {
         let offers = async {
             loop {
                 let pause = self.offer(member).await;
                 tokio::time::sleep(pause).await;
             }
         };
-        stop.run_until_cancelled(offers).await;
+        // The answer to a member's removal may still be on its way through the tunnel.
+        let drained = left.cancelled().then(|()| tokio::time::sleep(self.election_timeout));
+        tokio::select! {
+            biased;
+            () = shutdown.cancelled() => {}
+            () = drained => {}
+            () = offers => {}
+        }
         self.routes.peers.tunnels().forget(member);
     }
 

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use balsa_wire::etcd::etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest, PutRequest, RangeRequest};
+use balsa_wire::etcd::etcdserverpb::{
+    LeaseGrantRequest, LeaseKeepAliveRequest, MemberRemoveRequest, PutRequest, RangeRequest,
+};
 
 use crate::harness::{Cluster, PATIENCE};
 
@@ -24,6 +26,20 @@ fn all_members_serve_while_the_leaders_peer_port_is_closed() {
 
     cluster.link(leader).heal();
     cluster.block_on(all_serve);
+}
+
+#[test]
+fn a_follower_learns_through_the_tunnel_that_it_was_removed() {
+    let cluster = Cluster::start_linked(3, |config| config.election_timeout = ELECTION_TIMEOUT);
+    let leader = cluster.leader();
+    cluster.link(leader).cut();
+    cluster.block_on(async |cluster| {
+        let follower = (leader + 1) % 3;
+        cluster.put_patiently(follower, "awake").await;
+        let request = MemberRemoveRequest { id: cluster.id_of(follower).await };
+        let answer = cluster.members(follower).member_remove(request).await.unwrap();
+        assert_eq!(answer.into_inner().members.len(), 2);
+    });
 }
 
 pub async fn all_serve(cluster: &Cluster) {
