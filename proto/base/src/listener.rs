@@ -24,6 +24,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::time::Instant;
 
 pub use self::limited::Limited;
 use self::limited::Signal;
@@ -35,6 +36,7 @@ pub const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 const ANONYMOUS_FILE_SHARE: u64 = 8;
 /// Likewise for identified connections.
 const IDENTIFIED_FILE_SHARE: u64 = 2;
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
@@ -74,6 +76,19 @@ struct Pools {
     next_id: u64,
     anonymous: Pool,
     identified: Pool,
+    warned_at: Option<Instant>,
+}
+
+impl Pools {
+    /// Returns the limit of identified connections if it is reached, once in each [`WARNING_INTERVAL`].
+    fn limit_to_report(&mut self) -> Option<usize> {
+        let limit = self.identified.reached_limit()?;
+        if self.warned_at.is_some_and(|at| at.elapsed() < WARNING_INTERVAL) {
+            return None;
+        }
+        self.warned_at = Some(Instant::now());
+        Some(limit)
+    }
 }
 
 pub struct Accepted {
@@ -89,6 +104,7 @@ impl Connections {
         let within = |limit: usize, share| limit.min(usize::try_from(files / share).unwrap_or(usize::MAX));
         let pools = Pools {
             next_id: 0,
+            warned_at: None,
             anonymous: Pool::new(
                 within(limits.anonymous, ANONYMOUS_FILE_SHARE),
                 limits.anonymous_per_address,
@@ -155,8 +171,16 @@ impl Peer {
         self.signal.is_identified.store(true, Ordering::Relaxed);
         self.heard();
         let mut pools = self.pools.lock();
-        if let Some(signal) = pools.anonymous.remove(self.id) {
-            pools.identified.insert(self.id, identity, signal);
+        let Some(signal) = pools.anonymous.remove(self.id) else { return };
+        let reached = pools.limit_to_report();
+        pools.identified.insert(self.id, identity, signal);
+        drop(pools);
+        if let Some(limit) = reached {
+            tracing::warn!(
+                limit,
+                "a port has too many clients, so each new connection closes another: spread them over more servers, \
+                 or raise the limit of open files (ulimit -n) if it is only twice this limit"
+            );
         }
     }
 

@@ -90,3 +90,16 @@ async fn a_displaced_reader_wakes_up() {
     let error = reader.await.expect("no panic").expect_err("it was displaced");
     assert_eq!(error.to_string(), "the peer has too many connections");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_full_port_is_reported_once_a_minute() {
+    let port = Connections::new(LIMITS);
+    let warned_at = || port.pools.lock().warned_at;
+    let mut open = Vec::from(["a", "b", "c"].map(|identity| connect_as(&port, identity)));
+    assert_eq!(warned_at(), None);
+    for is_reported in [true, false, true] {
+        open.push(connect_as(&port, "d"));
+        assert_eq!(warned_at() == Some(Instant::now()), is_reported);
+        tokio::time::advance(WARNING_INTERVAL / 2).await;
+    }
+}

@@ -30,6 +30,11 @@ impl Pool {
         self.by_holder.entry(holder.into()).or_default().insert(id, signal);
     }
 
+    /// Returns the limit if the next connection displaces another.
+    pub fn reached_limit(&self) -> Option<usize> {
+        (self.holder_of.len() >= self.limit).then_some(self.limit)
+    }
+
     pub fn remove(&mut self, id: u64) -> Option<Arc<Signal>> {
         let holder = self.holder_of.remove(&id)?;
         let connections = self.by_holder.get_mut(&holder)?;
@@ -45,9 +50,7 @@ impl Pool {
         if let Some(own) = self.by_holder.get(holder).filter(|own| own.len() >= self.limit_per_holder) {
             return oldest(own);
         }
-        if self.holder_of.len() < self.limit {
-            return None;
-        }
+        self.reached_limit()?;
         oldest(self.by_holder.values().max_by_key(|held| (held.len(), Reverse(oldest(held))))?)
     }
 }
