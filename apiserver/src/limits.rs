@@ -80,7 +80,7 @@ pub const WATCH_PAUSE_MAX: Duration = Duration::from_millis(50);
 pub const GET_CALLS: usize = 2;
 /// … and keys in each: a quarter of etcd's default `--max-txn-ops`, and at most 48 MiB of values.
 pub const GET_KEYS: usize = 32;
-/// Calls with writes that are under way to one member of Balsa's store. It commits one batch at a time, while the next waits.
+/// Calls with writes that are under way to one member of Balsa's store, besides full batches. It commits one, while the next waits.
 pub(crate) const WRITE_CALLS: usize = 2;
 /// A larger transaction gets a call of its own. A full batch then stays below gRPC's 4 MiB.
 pub(crate) const BATCHED_TXN_BYTES: usize = 32 << 10;

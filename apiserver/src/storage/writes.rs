@@ -29,7 +29,7 @@ pub(super) struct Writes {
     queue: Mutex<Queue>,
 }
 
-/// Flow control bounds its length: each entry is a request that holds a seat.
+/// Holds at most about one batch.
 #[derive(Default)]
 struct Queue {
     waiting: VecDeque<(BatchedTxn, Answer)>,
@@ -38,7 +38,7 @@ struct Queue {
     lacks_batches: bool,
 }
 
-/// Counts as one call until it is dropped.
+/// Counts as one call. Dropping it sends the writes that wait.
 struct Turn(Arc<Writes>);
 
 impl Writes {
@@ -71,6 +71,12 @@ impl Writes {
             BatchedTxn { request: Some(request.clone()), origin: Some(serving::encoded_origin().into()) },
             answer,
         ));
+        // A full batch gains nothing by waiting. A slow member would otherwise get fewer writes than flow control has let in.
+        if queue.waiting.len() >= MAX_BATCHED_TXNS {
+            queue.calls += 1;
+            drop(queue);
+            drop(Turn(self.clone()));
+        }
         Err(place)
     }
 
@@ -141,6 +147,15 @@ mod tests {
     use super::*;
     use crate::storage::fake::FakeEtcd;
     use crate::storage::{Claims, StoreError};
+
+    #[tokio::test]
+    async fn a_full_batch_does_not_wait_for_other_calls() {
+        let writes = Writes::new(Channel::from_static("http://127.0.0.1:0").connect_lazy());
+        let count = limits::WRITE_CALLS + 2 * MAX_BATCHED_TXNS + 1;
+        let _open = Vec::from_iter((0..count).map(|_| writes.turn_or_place(&TxnRequest::default())));
+        let queue = writes.queue.lock();
+        assert_eq!((queue.calls, queue.waiting.len()), (limits::WRITE_CALLS + 2, 1));
+    }
 
     #[tokio::test]
     async fn waiting_writes_share_a_call_and_each_is_made_once_on_either_store() {
