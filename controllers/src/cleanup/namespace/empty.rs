@@ -118,7 +118,27 @@ fn count(content: &mut NamespaceContent, ty: &ResourceType, remaining: &[Partial
     }
 }
 
-/// Namespaced, and can be listed and deleted. Events go last by themselves: they expire, but are deleted like the rest.
+/// Namespaced, and can be listed and deleted. The group `events.k8s.io` only shows the core group's Events again.
 fn is_content(ty: &ResourceType) -> bool {
-    ty.namespaced && ty.supports("list") && ty.supports("delete")
+    ty.group != "events.k8s.io" && ty.namespaced && ty.supports("list") && ty.supports("delete")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn events_are_deleted_through_one_group() {
+        let events = |group: &str| ResourceType {
+            group: group.into(),
+            resource: "events".into(),
+            namespaced: true,
+            verbs: vec!["list".into(), "delete".into()],
+            ..ResourceType::default()
+        };
+        assert_eq!(
+            ["", "events.k8s.io", "example.com"].map(|group| is_content(&events(group))),
+            [true, false, true]
+        );
+    }
 }
