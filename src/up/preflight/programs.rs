@@ -36,7 +36,7 @@ pub fn check(settings: &Settings, findings: &mut Findings) {
         ));
     }
     if on_path("nft")
-        && let Err(cause) = output("nft", &["list", "tables"])
+        && let Err(cause) = output("nft", &["list", "chains"])
     {
         error(format!(
             "nftables do not work here ({cause}): put /usr/sbin on the PATH, and use a kernel with nf_tables"

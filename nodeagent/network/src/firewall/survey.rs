@@ -55,9 +55,9 @@ pub struct Firewall {
 
 pub async fn firewalls() -> Result<Vec<Firewall>, Error> {
     let mut found = Vec::new();
-    for table in
-        tool::run("nft", "list tables", "").await?.lines().filter_map(|line| line.strip_prefix("table "))
-    {
+    // `list tables` would read all set elements, which takes seconds in a large cluster.
+    let chains = tool::run("nft", "list chains", "").await?;
+    for table in chains.lines().filter_map(|line| line.strip_prefix("table ")?.split(" {").next()) {
         if let Some(("ip" | "ip6" | "inet", name)) = table.split_once(' ')
             && may_be_firewall(name)
         {
