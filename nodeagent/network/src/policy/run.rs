@@ -112,7 +112,8 @@ impl Enforcer {
             tokio::select! {
                 () = changed.notified() => {}
                 Some(request) = self.requests.recv() => self.take(request),
-                Some(()) = OptionFuture::from(self.ruleset.as_ref().map(RulesetWatch::deletion)) => {
+                // A large write wakes the watch even if it fails, and must not be repeated at once.
+                Some(()) = OptionFuture::from(self.ruleset.as_ref().map(RulesetWatch::deletion)), if self.written.is_some() => {
                     if !is_in_place().await {
                         self.written = None;
                     }

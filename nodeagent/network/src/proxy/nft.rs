@@ -6,9 +6,11 @@ use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
 use super::Error;
+use super::ruleset_watch::Pause;
 
 /// Runs one transaction.
 pub async fn apply(transaction: &str) -> Result<(), Error> {
+    let _pause = Pause::if_large(transaction);
     let mut child = Command::new("nft")
         .args(["-f", "-"])
         .stdin(Stdio::piped())

@@ -9,6 +9,7 @@ use tokio::process::{Child, Command};
 use tokio::time::timeout;
 
 use super::Error;
+use super::ruleset_watch::Pause;
 
 /// iptables needs minutes to load the largest clusters.
 pub const DEADLINE: Duration = Duration::from_secs(600);
@@ -41,6 +42,7 @@ pub async fn run(program: &'static str, arguments: &str, input: &str) -> Result<
 
 /// Starts nothing for an empty script.
 pub async fn load(program: &'static str, arguments: &str, script: &str) -> Result<(), Error> {
+    let _pause = Pause::if_large(script);
     if script.is_empty() { Ok(()) } else { run(program, arguments, script).await.map(drop) }
 }
 
