@@ -101,7 +101,8 @@ impl Fleet {
     async fn start(self: &Arc<Self>, index: u32) -> Result<()> {
         let (place, address) = (self.simulation.profile.node(index), self.simulation.address);
         let listener = TcpListener::bind((address, 0)).await.with_context(|| {
-            format!("open a port on {address} for {}; each node needs two open files", place.name)
+            format!("open a port on {address} for {}; each node needs two open files (ulimit -n) and two local ports \
+                 (net.ipv4.ip_local_port_range)", place.name)
         })?;
         let wanted = object::node(&place, listener.local_addr()?, self.simulation.is_tainted);
         let found = object::register(&self.admin, &wanted)
