@@ -170,7 +170,7 @@ pub const STATUS_BACKOFF: Backoff =
 /// Node Lease: renewed this often, believed this long (stock 10 s and 40 s).
 pub const LEASE_RENEW: Duration = Duration::from_secs(10);
 pub const LEASE_DURATION: Duration = Duration::from_secs(40);
-/// Node status: looked at this often, written at least this often.
+/// Node status: looked at this often, and written this often on average if it has not changed.
 pub const NODE_STATUS: Duration = Duration::from_secs(10);
 pub const NODE_STATUS_REPORT: Duration = Duration::from_secs(300);
 /// Runtime and network readiness: looked at this often when all is well (stock), and while something is missing, where

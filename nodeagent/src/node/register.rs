@@ -58,7 +58,7 @@ impl Registration {
         self.events.node(&node, Level::Normal, "Starting", "Starting kubelet.");
         let mut tick = tokio::time::interval(limits::NODE_STATUS);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut reported: Option<Instant> = None;
+        let mut next_report: Option<Instant> = None;
         loop {
             tokio::select! {
                 _ = tick.tick() => {}
@@ -73,22 +73,22 @@ impl Registration {
             }
             let mut status = self.status(node.status.as_ref()).await;
             self.devices.inventory.report(&mut status, node.status.as_ref()).await;
-            let is_due = reported.is_none_or(|at| at.elapsed() >= limits::NODE_STATUS_REPORT);
+            let is_due = next_report.is_none_or(|at| at <= Instant::now());
             if !is_due && !differs(&status, node.status.as_ref()) {
                 continue;
             }
             let status = super::features::added(status, self.runtime.as_ref()).await;
             match self.link.patch_node_status(&self.name, status_patch(&status, node.status.as_ref())).await {
                 Ok(written) => {
-                    self.tell_changes(reported.map(|_| &node), &written);
+                    self.tell_changes(next_report.map(|_| &node), &written);
                     ready.send_replace(is_ready(&written));
                     node = written;
-                    reported = Some(Instant::now());
+                    next_report = Some(Instant::now() + super::heartbeat::status_pause());
                 }
                 Err(error) if error.is_not_found() => {
                     warn!("the node object is gone; registering again");
                     let Some(again) = self.register(&shutdown).await else { return };
-                    (node, reported) = (again, None);
+                    (node, next_report) = (again, None);
                     tick.reset_after(limits::REGISTER_RETRY);
                 }
                 Err(error) => warn!(%error, "node status not written; tried again"),

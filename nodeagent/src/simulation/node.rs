@@ -96,7 +96,7 @@ async fn keep_ready(link: &dyn ApiLink, name: &str) {
                     .patch_node_status(name, json!({ "status": { "conditions": object::healthy(told) } }))
                     .await
                 {
-                    Ok(_) => limits::NODE_STATUS_REPORT,
+                    Ok(_) => heartbeat::status_pause(),
                     Err(error) if error.is_not_found() => return,
                     Err(_) => limits::NODE_STATUS,
                 };
