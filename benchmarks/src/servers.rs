@@ -44,6 +44,8 @@ pub struct Side {
     pub start_time: Duration,
     pki: Pki,
     port: u16,
+    /// The port of the API server that started last.
+    newest_port: u16,
     dir: PathBuf,
     store_command: Command,
     store: Process,
@@ -90,14 +92,14 @@ impl Side {
         server.arg("--service-account-signing-key-file").arg(dir.join("pki/sa.key"));
         let (server, server_command) = (Process::start(&mut server, &dir.join("server.log"))?, server);
 
-        let admin = pki.issue_client("admin", &["system:masters"]).context("issue a certificate")?;
-        let access = Access::new(port, pki.ca_pem(), &admin)?;
+        let access = admin_access(&pki, port)?;
         wait_until_ready(&server, &access, runtime)?;
         Ok(Self {
             access,
             start_time: started.elapsed(),
             pki,
             port,
+            newest_port: port,
             dir: dir.to_owned(),
             store_command,
             store,
@@ -106,13 +108,22 @@ impl Side {
         })
     }
 
+    /// Starts another of Balsa's API servers on the same store. Later kubeconfigs name it.
+    pub fn add_server(&mut self, runtime: &Runtime) -> Result<Process> {
+        self.newest_port += 10;
+        let (port, mut command) = (self.newest_port, Command::new(self.server_command.get_program()));
+        command.args(self.server_command.get_args()).arg(format!("--secure-port={port}"));
+        let server = Process::start(&mut command, &self.dir.join(format!("server-{port}.log")))?;
+        wait_until_ready(&server, &admin_access(&self.pki, port)?, runtime).map(|()| server)
+    }
+
     /// Writes a kubeconfig for the user `system:NAME`.
     pub fn kubeconfig(&self, name: &str, groups: &[&str]) -> Result<PathBuf> {
         let (user, kubeconfig) = (format!("system:{name}"), self.dir.join(format!("{name}.kubeconfig")));
         let credential = self.pki.issue_client(&user, groups).context("issue a certificate")?;
         self.pki.write_kubeconfig(
             &kubeconfig,
-            &format!("https://127.0.0.1:{}", self.port),
+            &format!("https://127.0.0.1:{}", self.newest_port),
             &user,
             &credential,
         )?;
@@ -231,6 +242,11 @@ fn member_flags(store: &mut Command, data: &Path, [name, endpoint, peer]: [&str;
     ]);
     store.args(["--listen-client-urls", endpoint, "--advertise-client-urls", endpoint]);
     store.args(["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer]);
+}
+
+fn admin_access(pki: &Pki, port: u16) -> Result<Access> {
+    let admin = pki.issue_client("admin", &["system:masters"]).context("issue a certificate")?;
+    Access::new(port, pki.ca_pem(), &admin)
 }
 
 fn wait_until_ready(server: &Process, access: &Access, runtime: &Runtime) -> Result<()> {

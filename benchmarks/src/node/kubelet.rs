@@ -36,6 +36,7 @@ pub fn compare(kubelet: &Path, pods: usize) -> Result<()> {
         (&*format!("{pods} pods until Ready, s"), "≤ 0.6"),
         ("… CPU of the agent, s", ""),
         ("… CPU of the runtime, s", ""),
+        ("… floor: CPU outside the agent and the control plane, for each core, s", ""),
     ];
     for ((name, aim), (ours, theirs)) in rows.into_iter().zip(ours.into_iter().zip(theirs?)) {
         println!("| {name} | {ours:.1}, with the kubelet {theirs:.1}: {:.2} | {aim} |", ours / theirs);
@@ -43,11 +44,15 @@ pub fn compare(kubelet: &Path, pods: usize) -> Result<()> {
     Ok(())
 }
 
-fn fill(cluster: &mut Cluster, agent: u32, pods: usize) -> Result<[f64; 3]> {
-    let before = (usage::cpu_seconds(agent), Cpu::read(cluster)?);
+fn fill(cluster: &mut Cluster, agent: u32, pods: usize) -> Result<[f64; 4]> {
+    let control_plane = cluster.pids()?[0];
+    let read = || [agent, control_plane].map(usage::cpu_seconds);
+    let (before, cpu_before) = (read(), Cpu::read(cluster)?);
     let seconds = deployment::apply(cluster, pods, &Value::Null)?.all_running;
-    let figures =
-        [seconds, usage::cpu_seconds(agent) - before.0, Cpu::read(cluster)?.since(before.1).runtime];
+    let (after, used) = (read(), Cpu::read(cluster)?.since(cpu_before));
+    let [agent, control_plane] = [0, 1].map(|process| after[process] - before[process]);
+    let floor = (used.machine - agent - control_plane) / std::thread::available_parallelism()?.get() as f64;
+    let figures = [seconds, agent, used.runtime, floor];
     deployment::delete(cluster).map(|()| figures)
 }
 

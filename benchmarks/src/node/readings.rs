@@ -13,6 +13,8 @@ pub struct Cpu {
     pub containerd: f64,
     /// containerd, the shims, the programs that they ran (runc, CNI plugins) and the containers, which begin as runc.
     pub runtime: f64,
+    /// All processes and the kernel.
+    pub machine: f64,
 }
 
 impl Cpu {
@@ -36,6 +38,7 @@ impl Cpu {
             balsa: cluster.pids()?.map(cpu_seconds).iter().sum(),
             containerd: cpu_seconds(containerd),
             runtime,
+            machine: busy_seconds()?,
         })
     }
 
@@ -44,8 +47,17 @@ impl Cpu {
             balsa: self.balsa - before.balsa,
             containerd: self.containerd - before.containerd,
             runtime: self.runtime - before.runtime,
+            machine: self.machine - before.machine,
         }
     }
+}
+
+fn busy_seconds() -> Result<f64> {
+    let stat = fs::read_to_string("/proc/stat")?;
+    // proc(5): user, nice, system, idle, iowait, irq and softirq, in hundredths of a second.
+    let ticks: Vec<f64> =
+        stat.split_whitespace().skip(1).take(7).map(str::parse).collect::<Result<_, _>>()?;
+    Ok((ticks.iter().sum::<f64>() - ticks[3] - ticks[4]) / 100.0)
 }
 
 pub struct Metrics(String);

@@ -51,19 +51,10 @@ impl Cluster {
             )
         });
         let components = [first?, second?];
-        let simulate = |name: &str, count: usize, range: &str| -> Result<Process> {
-            let (profile, mut command) = (dir.path().join(format!("{name}.yaml")), balsa("simulate-nodes")?);
-            std::fs::write(&profile, format!("pools: [{{name: {name}}}]\npodCidr: {range}"))?;
-            command.args(["--no-taint", "--keep", "--count", &count.to_string(), "--profile"]).arg(&profile);
-            let mut process = Process::start(
-                command.env("KUBECONFIG", side.kubeconfig(name, &["system:masters"])?),
-                &profile.with_extension("log"),
-            )?;
-            process.wait_for_log("nodes are Ready", PATIENCE).map(|_| process)
-        };
+
         Ok(Self {
-            fragile: simulate(FRAGILE, nodes / 5, "10.128.0.0/10")?,
-            steady: simulate("steady", nodes - nodes / 5, "10.192.0.0/10")?,
+            fragile: simulate(&side, FRAGILE, nodes / 5, "10.128.0.0/10")?,
+            steady: simulate(&side, "steady", nodes - nodes / 5, "10.192.0.0/10")?,
             components,
             side,
             _dir: dir,
@@ -90,4 +81,14 @@ impl Cluster {
             eprintln!("{name}: {:.0} s of CPU, {:.0} MiB", usage::cpu_seconds(pid), usage::resident_mib(pid));
         }
     }
+}
+
+/// Starts `count` nodes whose pods get addresses from `range`, and returns when they are Ready.
+pub fn simulate(side: &Side, name: &str, count: usize, range: &str) -> Result<Process> {
+    let kubeconfig = side.kubeconfig(name, &["system:masters"])?;
+    let (profile, mut command) = (kubeconfig.with_extension("yaml"), balsa("simulate-nodes")?);
+    std::fs::write(&profile, format!("pools: [{{name: {name}}}]\npodCidr: {range}"))?;
+    command.args(["--no-taint", "--keep", "--count", &count.to_string(), "--profile"]).arg(&profile);
+    let mut process = Process::start(command.env("KUBECONFIG", kubeconfig), &profile.with_extension("log"))?;
+    process.wait_for_log("nodes are Ready", PATIENCE).map(|_| process)
 }

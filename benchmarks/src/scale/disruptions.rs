@@ -15,7 +15,7 @@ use crate::connection::{Connection, Write};
 use crate::requests::await_answer_every;
 
 /// Longer than the 50 s after which a silent node turns NotReady.
-const AFTERMATH: Duration = Duration::from_secs(60);
+pub const AFTERMATH: Duration = Duration::from_secs(60);
 
 pub fn run(cluster: &mut Cluster, nodes: usize, runtime: &Runtime) -> Result<()> {
     println!(
@@ -101,7 +101,7 @@ fn is_fragile(node: &Value) -> bool {
     node["metadata"]["name"].as_str().is_some_and(|name| name.starts_with(FRAGILE))
 }
 
-fn readiness(node: &Value) -> &Value {
+pub fn readiness(node: &Value) -> &Value {
     node["status"]["conditions"]
         .as_array()
         .into_iter()

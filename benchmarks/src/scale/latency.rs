@@ -63,15 +63,26 @@ async fn row(
     [every_ms, objective_ms]: [u64; 2],
     request: impl AsyncFn(&mut Connection, usize) -> Result<()>,
 ) -> Result<()> {
+    let Sample { operations, p50_ms, p99_ms, .. } =
+        sample(access, LENGTH, Duration::from_millis(every_ms), request).await?;
+    println!("| {name} | {operations} | {p50_ms:.0} | {p99_ms:.0} | {objective_ms} |");
+    Ok(())
+}
+
+/// Repeats `request`, which gets the number of its turn.
+pub async fn sample(
+    access: &Access,
+    length: Duration,
+    every: Duration,
+    request: impl AsyncFn(&mut Connection, usize) -> Result<()>,
+) -> Result<Sample> {
     let (mut connection, began, mut latencies) =
         (Connection::open(access).await?, Instant::now(), Vec::new());
-    while began.elapsed() < LENGTH {
+    while began.elapsed() < length {
         let sent = Instant::now();
         request(&mut connection, latencies.len()).await?;
         latencies.push(sent.elapsed());
-        tokio::time::sleep(Duration::from_millis(every_ms).saturating_sub(sent.elapsed())).await;
+        tokio::time::sleep(every.saturating_sub(sent.elapsed())).await;
     }
-    let Sample { operations, p50_ms, p99_ms, .. } = Sample::of(latencies, LENGTH);
-    println!("| {name} | {operations} | {p50_ms:.0} | {p99_ms:.0} | {objective_ms} |");
-    Ok(())
+    Ok(Sample::of(latencies, length))
 }

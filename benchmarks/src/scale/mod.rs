@@ -3,6 +3,7 @@
 mod cluster;
 mod disruptions;
 mod latency;
+mod limit;
 mod load;
 
 use std::time::{Duration, Instant};
@@ -17,7 +18,7 @@ use cluster::Cluster;
 
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// Number of nodes, rounded down to hundreds [default: 1000 for cost, 5000 for envelope]
+    /// Number of nodes, rounded down to hundreds [default: 1000 for cost, 5000 for envelope, 20000 for limit]
     #[arg(long, value_parser = clap::value_parser!(u16).range(100..=32_000))]
     nodes: Option<u16>,
     /// Measure only this table
@@ -34,16 +35,22 @@ enum Table {
     Cost,
     /// Balsa's growth, latency and recovery
     Envelope,
+    /// The most nodes whose heartbeats this machine carries
+    Limit,
 }
 
 pub fn run(options: &Options) -> Result<()> {
     let (runtime, nodes) = (Runtime::new()?, |usual| usize::from(options.nodes.unwrap_or(usual) / 100 * 100));
     println!("machine: {}", usage::describe());
-    if options.only != Some(Table::Envelope) {
+    let is_wanted = |table| options.only.is_none_or(|only| only == table);
+    if is_wanted(Table::Cost) {
         cost(options, nodes(1000), &runtime)?;
     }
-    if options.only != Some(Table::Cost) {
+    if is_wanted(Table::Envelope) {
         Host::create()?.run_inside(|| envelope(nodes(5000), &Runtime::new()?))??;
+    }
+    if is_wanted(Table::Limit) {
+        Host::create()?.run_inside(|| limit::run(nodes(20_000), &Runtime::new()?))??;
     }
     Ok(())
 }
