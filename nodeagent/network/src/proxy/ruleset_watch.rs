@@ -144,7 +144,6 @@ fn receive(socket: &UdpSocket, matters: impl Fn(i32, &str) -> bool) -> io::Resul
 
 #[cfg(test)]
 mod tests {
-
     use nix::sched::{CloneFlags, unshare};
 
     use super::*;

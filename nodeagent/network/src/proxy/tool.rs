@@ -42,7 +42,8 @@ pub async fn run(program: &'static str, arguments: &str, input: &str) -> Result<
 
 /// Starts nothing for an empty script.
 pub async fn load(program: &'static str, arguments: &str, script: &str) -> Result<(), Error> {
-    let _pause = Pause::if_large(script);
+    // iptables may take minutes, and a flush of the policy rules must not go unnoticed for so long.
+    let _pause = (program == "nft").then(|| Pause::if_large(script));
     if script.is_empty() { Ok(()) } else { run(program, arguments, script).await.map(drop) }
 }
 
