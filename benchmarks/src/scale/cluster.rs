@@ -12,6 +12,8 @@ use crate::servers::{Program, Side, balsa, data_dir};
 
 /// A fifth of the nodes has this prefix, and its own process.
 pub const FRAGILE: &str = "fragile";
+/// In the log of a simulation whose nodes have joined.
+pub const JOINED: &str = "nodes are Ready";
 
 /// Clients are dropped before their servers.
 pub struct Cluster {
@@ -51,10 +53,14 @@ impl Cluster {
             )
         });
         let components = [first?, second?];
+        let joined = |name, count, range| {
+            let mut process = simulate(&side, name, count, range)?;
+            process.wait_for_log(JOINED, PATIENCE).map(|()| process)
+        };
 
         Ok(Self {
-            fragile: simulate(&side, FRAGILE, nodes / 5, "10.128.0.0/10")?,
-            steady: simulate(&side, "steady", nodes - nodes / 5, "10.192.0.0/10")?,
+            fragile: joined(FRAGILE, nodes / 5, "10.128.0.0/10")?,
+            steady: joined("steady", nodes - nodes / 5, "10.192.0.0/10")?,
             components,
             side,
             _dir: dir,
@@ -83,12 +89,11 @@ impl Cluster {
     }
 }
 
-/// Starts `count` nodes whose pods get addresses from `range`, and returns when they are Ready.
+/// Starts `count` nodes whose pods get addresses from `range`.
 pub fn simulate(side: &Side, name: &str, count: usize, range: &str) -> Result<Process> {
     let kubeconfig = side.kubeconfig(name, &["system:masters"])?;
     let (profile, mut command) = (kubeconfig.with_extension("yaml"), balsa("simulate-nodes")?);
     std::fs::write(&profile, format!("pools: [{{name: {name}}}]\npodCidr: {range}"))?;
     command.args(["--no-taint", "--keep", "--count", &count.to_string(), "--profile"]).arg(&profile);
-    let mut process = Process::start(command.env("KUBECONFIG", kubeconfig), &profile.with_extension("log"))?;
-    process.wait_for_log("nodes are Ready", PATIENCE).map(|_| process)
+    Process::start(command.env("KUBECONFIG", kubeconfig), &profile.with_extension("log"))
 }

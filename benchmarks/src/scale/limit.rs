@@ -7,7 +7,7 @@ use balsa_lab::{Process, usage};
 use serde_json::json;
 use tokio::runtime::Runtime;
 
-use super::cluster::{Cluster, simulate};
+use super::cluster::{Cluster, JOINED, simulate};
 use super::disruptions::{AFTERMATH, readiness};
 use super::latency::sample;
 use super::load::items;
@@ -15,6 +15,7 @@ use crate::connection::{Connection, Write};
 use crate::servers::Program;
 
 const STEPS: usize = 5;
+const JOIN_TIME: Duration = Duration::from_secs(240);
 /// An API server holds a connection for each of its nodes. So many fit a limit of 20,000 open files.
 const NODES_PER_SERVER: usize = 8000;
 
@@ -29,17 +30,23 @@ pub fn run(nodes: usize, runtime: &Runtime) -> Result<()> {
     let added = nodes / STEPS;
     let mut cluster = Cluster::start(Program::Balsa, added, runtime)?;
     let (mut servers, mut simulations) = (Vec::new(), Vec::new());
-    for step in 1..=STEPS {
-        if !row(&cluster, &servers, runtime)? || step == STEPS {
-            break;
+    for step in 1..STEPS {
+        if !row(&cluster, &servers, runtime)? {
+            return Ok(());
         }
         if step.is_multiple_of(NODES_PER_SERVER / added) {
             servers.push(cluster.side.add_server(runtime)?);
         }
         let range = format!("10.{}.0.0/12", 16 * step);
-        simulations.push(simulate(&cluster.side, &format!("step{step}"), added, &range)?);
+        let mut simulation = simulate(&cluster.side, &format!("step{step}"), added, &range)?;
+        let joined = simulation.wait_for_log(JOINED, JOIN_TIME);
+        simulations.push(simulation);
+        if let Err(error) = joined {
+            eprintln!("the last {added} nodes did not all join: {error:#}");
+            break;
+        }
     }
-    Ok(())
+    row(&cluster, &servers, runtime).map(drop)
 }
 
 /// Returns whether all nodes are Ready.

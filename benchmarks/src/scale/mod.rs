@@ -18,7 +18,7 @@ use cluster::Cluster;
 
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// Number of nodes, rounded down to hundreds [default: 1000 for cost, 5000 for envelope, 20000 for limit]
+    /// Number of nodes, rounded down to hundreds [default: 1000 for cost, 5000 for envelope, 30000 for limit]
     #[arg(long, value_parser = clap::value_parser!(u16).range(100..=32_000))]
     nodes: Option<u16>,
     /// Measure only this table
@@ -50,7 +50,7 @@ pub fn run(options: &Options) -> Result<()> {
         Host::create()?.run_inside(|| envelope(nodes(5000), &Runtime::new()?))??;
     }
     if is_wanted(Table::Limit) {
-        Host::create()?.run_inside(|| limit::run(nodes(20_000), &Runtime::new()?))??;
+        Host::create()?.run_inside(|| limit::run(nodes(30_000), &Runtime::new()?))??;
     }
     Ok(())
 }
