@@ -40,6 +40,10 @@ pub fn run(nodes: usize, runtime: &Runtime) -> Result<()> {
         let range = format!("10.{}.0.0/12", 16 * step);
         let mut simulation = simulate(&cluster.side, &format!("step{step}"), added, &range)?;
         let joined = simulation.wait_for_log(JOINED, JOIN_TIME);
+        // A simulation that crashed says nothing about the control plane.
+        if joined.is_err() && simulation.ended().is_some() {
+            return joined;
+        }
         simulations.push(simulation);
         if let Err(error) = joined {
             eprintln!("the last {added} nodes did not all join: {error:#}");
