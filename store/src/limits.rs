@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use balsa_base::backoff::Backoff;
+
 /// The largest request, unless `--max-request-bytes` says otherwise. etcd's default.
 pub const DEFAULT_MAX_REQUEST_BYTES: u64 = 1_572_864;
 
@@ -123,6 +125,9 @@ pub(crate) const QUICK_READ_PATIENCE: Duration = Duration::from_millis(10);
 /// A member that owes the leader an answer to an append for this long, and gives none meanwhile, is tried anew. The leader's log is
 /// not purged behind an append that is under way, and grows for as long. Far above what a busy disk takes for one.
 pub const APPEND_ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+/// The pause after a failed transfer of a snapshot. Each attempt costs the leader a checkpoint.
+pub(crate) const SNAPSHOT_RETRY: Backoff =
+    Backoff { first: Duration::from_millis(250), longest: Duration::from_secs(10) };
 
 /// Largest message between members: one append with one entry of the largest legal size on top.
 pub const MAX_PEER_MESSAGE_BYTES: usize = 64 * 1024 * 1024;

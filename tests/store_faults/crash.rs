@@ -3,7 +3,8 @@
 //!
 //! Each row arms one point of `store/src/failpoint.rs`. Tests are named by the etcd issues that they are about.
 
-use std::time::Duration;
+use std::process::Command;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use balsa_lab::eventually;
@@ -72,6 +73,46 @@ fn a_member_that_stays_down_costs_the_leader_few_checkpoints() -> Result<()> {
     let written = load.wait_for(2 * PURGED_BEHIND, 4 * CATCH_UP);
     load.stop();
     written
+}
+
+#[test]
+fn a_member_that_cannot_save_snapshots_gets_them_with_pauses_and_catches_up_once_it_can() -> Result<()> {
+    let mut members = Members::new(3)?;
+    members.start_all(None)?;
+    let (leader, behind) = (members.leader()?, members.follower()?);
+    members.kill(behind)?;
+    let load = Load::start(members.endpoint(leader));
+    load.wait_for(PURGED_BEHIND, 4 * CATCH_UP)?;
+    let acknowledged = load.stop();
+    // Not even root can create a directory there.
+    let snapshots = members.data_dir(behind).join("member/snap");
+    std::fs::remove_dir(&snapshots)?;
+    std::os::unix::fs::symlink("/proc/self/ns", &snapshots)?;
+    let began = Instant::now();
+    members.spawn(behind, None)?;
+    eventually("five transfers fail", 2 * CATCH_UP, || {
+        let mut failures = 0.0_f64;
+        for member in 0..3 {
+            failures = failures.max(failed_transfers(&members.endpoint(member))?);
+        }
+        ensure!(failures >= 5.0, "only {failures}");
+        Ok(())
+    })?;
+    // The first four pauses. A slow machine only adds to them.
+    ensure!(began.elapsed() >= Duration::from_millis(3750), "they took only {:?}", began.elapsed());
+    std::fs::remove_file(&snapshots)?;
+    std::fs::create_dir(&snapshots)?;
+    caught_up(&members, behind, &acknowledged)
+}
+
+fn failed_transfers(endpoint: &str) -> Result<f64> {
+    let page = Command::new("curl")
+        .args(["--max-time", "5", "--noproxy", "*", &format!("{endpoint}/metrics")])
+        .output()?
+        .stdout;
+    let page = String::from_utf8(page)?;
+    let series = page.lines().filter(|line| line.starts_with("etcd_network_snapshot_send_failures"));
+    Ok(series.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum())
 }
 
 #[test]

@@ -31,7 +31,7 @@ use super::snapshot::SnapshotFiles;
 use super::transfers::Transfers;
 use super::types::{LeaderId, TypeConfig, Vote};
 use super::{MemberNode, snapshot_stream, wire};
-use crate::limits::APPEND_ANSWER_TIMEOUT;
+use crate::limits::{APPEND_ANSWER_TIMEOUT, SNAPSHOT_RETRY};
 use crate::metrics::peers::PeerCounts;
 
 type RaftSnapshot = Snapshot<LeaderId, u64, MemberNode, SnapshotFiles>;
@@ -63,6 +63,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
             removed: self.removed.clone(),
             transfers: self.transfers.clone(),
             lone: None,
+            snapshot_pause: Duration::ZERO,
         }
     }
 }
@@ -79,6 +80,8 @@ pub struct Link {
     transfers: Transfers,
     /// An open, idle stream, kept for the next lone append.
     lone: Option<LoneAppends>,
+    /// The pause after the last failed transfer. Raft makes a new link for each catch-up.
+    snapshot_pause: Duration,
 }
 
 /// A stream for appends that are answered one by one. Reusing it saves the setup of a call for each.
@@ -295,7 +298,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
         let transfer =
             self.transfers.begin(self.target, snapshot.meta.last_log_id.map_or(0, |log_id| log_id.index));
         let (began, snapshots) = (Instant::now(), &self.counts.snapshots_out);
-        let _held = snapshots.inflight.held();
+        let inflight = snapshots.inflight.held();
         let header = snapshot_stream::header(&vote, &snapshot.meta, self.peers.level());
         let movement = Movement::default();
         let moved = movement.clone();
@@ -303,15 +306,25 @@ impl RaftNetworkV2<TypeConfig> for Link {
         let answer = async {
             self.noted(while_moving(client.install_snapshot(parts), &movement, option.hard_ttl()).await)
         };
-        let response = tokio::select! {
+        let answer = tokio::select! {
             biased;
-            answer = answer => {
-                snapshots.ended(answer.is_ok(), began.elapsed());
-                answer?.into_inner()
-            }
-            closed = cancel => {
+            answer = answer => answer,
+            closed = &mut cancel => {
                 snapshots.ended(false, began.elapsed());
                 return Err(closed.into());
+            }
+        };
+        snapshots.ended(answer.is_ok(), began.elapsed());
+        drop(inflight);
+        let response = match answer {
+            Ok(response) => response.into_inner(),
+            // Raft would repeat it at once, also for a member whose disk is full.
+            Err(error) => {
+                drop(transfer);
+                self.snapshot_pause = SNAPSHOT_RETRY.after(self.snapshot_pause);
+                return Err(tokio::time::timeout(self.snapshot_pause, cancel)
+                    .await
+                    .map_or(error.into(), Into::into));
             }
         };
         let vote = wire::vote_from(response.vote).map_err(network_error::<StreamingError<TypeConfig>>)?;
