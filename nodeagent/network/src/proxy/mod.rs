@@ -55,7 +55,7 @@ pub enum Error {
     Mode(String),
     #[error("nft is not installed: the service proxy needs the nftables package")]
     NftMissing,
-    #[error("cannot run nft")]
+    #[error("cannot run nft: {0}")]
     NftRun(#[source] std::io::Error),
     #[error("nft refused a transaction: {0}")]
     NftRefused(String),

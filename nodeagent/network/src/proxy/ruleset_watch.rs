@@ -147,16 +147,15 @@ mod tests {
     use nix::sched::{CloneFlags, unshare};
 
     use super::*;
-    use crate::proxy::{apply_rules, tool};
+    use crate::proxy::apply_rules;
 
     #[tokio::test]
     async fn a_large_transaction_is_reported_without_the_kernel() {
         unshare(CloneFlags::CLONE_NEWNET).expect("this test needs root");
         let watch = RulesetWatch::open().unwrap();
         let has_heard = || receive(&watch.0.socket, |_, _| true).is_ok();
-        let large = |table| format!("add table {table}\n{}", "# padding\n".repeat(LARGE_SCRIPT_BYTES / 8));
-        apply_rules(&large("one")).await.unwrap();
-        tool::load("nft", "-f -", &large("two")).await.unwrap();
+        let large = format!("add table one\n{}", "# padding\n".repeat(LARGE_SCRIPT_BYTES / 8));
+        apply_rules(&large).await.unwrap();
         assert!(!has_heard());
         // Other tests of this process may pause the watch too.
         let resumed = async {

@@ -8,7 +8,7 @@ use self::layout::Item;
 pub use self::layout::Layout;
 use super::model::{Change, Family};
 use super::tally::{Step, Tally};
-use super::{Error, tool};
+use super::{Error, nft, tool};
 
 /// Tells our table from that of a stock kube-proxy, which has the same name.
 const COMMENT: &str = "comment \"services of the cluster\"";
@@ -29,13 +29,13 @@ pub async fn rewrite(layout: Layout<'_>, tally: &mut Tally, change: &Change) -> 
     let mut script = format!("add table {table}\ndelete table {table}\nadd table {table} {{ {COMMENT}; }}\n");
     script.extend(layout.fixed().iter().map(|item| declaration(table, item)));
     write_change(&mut script, layout, tally, change);
-    tool::load("nft", "-f -", &script).await
+    nft::apply(&script).await
 }
 
 pub async fn update(layout: Layout<'_>, tally: &mut Tally, change: &Change) -> Result<(), Error> {
     let mut script = String::new();
     write_change(&mut script, layout, tally, change);
-    tool::load("nft", "-f -", &script).await
+    if script.is_empty() { Ok(()) } else { nft::apply(&script).await }
 }
 
 /// Looks at one rule, which any flush of the table takes away.
@@ -50,7 +50,7 @@ pub async fn remove(family: Family) -> Result<(), Error> {
     let listed = tool::run("nft", &format!("--terse list table {table}"), "").await.unwrap_or_default();
     // A stock kube-proxy that takes the table over keeps the comment and adds this set.
     if listed.contains(COMMENT) && !listed.contains("set nodeport-ips") {
-        tool::load("nft", "-f -", &format!("delete table {table}\n")).await?;
+        nft::apply(&format!("delete table {table}\n")).await?;
     }
     Ok(())
 }
