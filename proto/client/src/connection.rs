@@ -8,6 +8,7 @@
 mod access;
 mod dial;
 mod driver;
+mod give_way;
 mod limits;
 mod link;
 

@@ -11,10 +11,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use arc_swap::ArcSwapOption;
 use http::Uri;
 use tokio::sync::{Notify, mpsc, oneshot};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::access::FollowedAccess;
 use super::dial::{Dialled, dial};
+use super::give_way::wait_for_turn;
 use super::limits::{CHECK_INTERVAL, DRAIN, EXPIRY_MARGIN, READY_PATIENCE, WATCH_CHECK_INTERVAL};
 use super::link::Link;
 
@@ -69,9 +70,10 @@ impl Handle {
 impl Shared {
     async fn run(self: Arc<Self>, mut inbox: mpsc::Receiver<Waiter>) {
         let mut waiters = Vec::new();
-        let mut broken = None;
+        let (mut broken, mut lost_at, mut failure) = (None, None, None);
         while !waiters.is_empty() || inbox.recv_many(&mut waiters, WAITING_CALLS).await > 0 {
-            let dialled = Box::pin(self.connect(broken.take())).await;
+            let dialled = Box::pin(self.connect(broken.take(), lost_at.zip(failure))).await;
+            failure = dialled.as_ref().err().cloned();
             waiters.extend(std::iter::from_fn(|| inbox.try_recv().ok()).take(WAITING_CALLS));
             for waiter in waiters.drain(..) {
                 let _ = waiter.send(dialled.clone());
@@ -92,14 +94,25 @@ impl Shared {
                 std::mem::replace(&mut link, better).cut();
             }
             self.link.store(None);
+            lost_at = Some(Instant::now());
             broken = link.is_closed().then(|| link.server.clone());
             tokio::spawn(drain(link));
         }
     }
 
-    /// The server whose link broke is tried last.
-    async fn connect(&self, broken: Option<Uri>) -> Result<Arc<Link>, String> {
+    /// The server whose link broke is tried last. `outage` has the time when the last link ended, and why dialling has failed since.
+    async fn connect(
+        &self,
+        broken: Option<Uri>,
+        outage: Option<(Instant, String)>,
+    ) -> Result<Arc<Link>, String> {
         let access = self.access.current();
+        if let Some((lost_at, causes)) = outage
+            && access.config.is_node
+            && !wait_for_turn(&access.servers, lost_at).await
+        {
+            return Err(causes);
+        }
         let mut servers = access.servers.clone();
         servers.sort_by_key(|server| Some(server) == broken.as_ref());
         match dial(&access, &servers).await {

@@ -33,3 +33,8 @@ pub const DRAIN: Duration = Duration::from_secs(10);
 pub const EXPIRY_MARGIN: Duration = Duration::from_secs(4);
 /// Upstream's request timeout; watches have none.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A node waits at most this long before it dials a server that is back.
+pub const GIVE_WAY_LONGEST: Duration = Duration::from_secs(8);
+/// After an outage this long a node dials at once: the leaders' leases are lost, and its own has little time left.
+pub const GIVE_WAY_OUTAGE: Duration = Duration::from_secs(20);

@@ -45,9 +45,7 @@ struct Tasks(CancellationToken);
 
 impl Link {
     pub async fn open(server: &Uri, access: &Arc<Access>) -> io::Result<Self> {
-        let host = server.host().unwrap_or_default().trim_matches(['[', ']']);
-        let is_tls = server.scheme_str() == Some("https");
-        let port = server.port_u16().unwrap_or(if is_tls { 443 } else { 80 });
+        let (host, port, is_tls) = address(server);
         let stream = timeout(CONNECT_TIMEOUT, tcp(host, port)).await??;
         let pings_rarely = access.config.is_node || stream.peer_addr()?.ip().is_loopback();
         let (ping_interval, ping_timeout) =
@@ -120,6 +118,22 @@ impl<F: Future<Output: Send> + Send + 'static> hyper::rt::Executor<F> for Tasks 
     fn execute(&self, task: F) {
         tokio::spawn(self.0.clone().run_until_cancelled_owned(task));
     }
+}
+
+/// Costs the server no TLS handshake.
+pub async fn is_listening(server: &Uri) -> bool {
+    let (host, port, _) = address(server);
+    matches!(timeout(CONNECT_TIMEOUT, TcpStream::connect((host, port))).await, Ok(Ok(_)))
+}
+
+/// Returns the host, the port, and whether it speaks TLS.
+fn address(server: &Uri) -> (&str, u16, bool) {
+    let is_tls = server.scheme_str() == Some("https");
+    (
+        server.host().unwrap_or_default().trim_matches(['[', ']']),
+        server.port_u16().unwrap_or(if is_tls { 443 } else { 80 }),
+        is_tls,
+    )
 }
 
 async fn tcp(host: &str, port: u16) -> io::Result<TcpStream> {
