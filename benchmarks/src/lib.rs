@@ -16,6 +16,7 @@ pub mod store;
 
 mod connection;
 mod endpoint_probe;
+mod https_floor;
 mod objects;
 mod requests;
 mod servers;

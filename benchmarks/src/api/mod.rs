@@ -2,8 +2,7 @@
 //!
 //! One member of the store each, JSON over TLS, fsync on; the servers and the clients share this machine.
 
-mod floor;
-mod load;
+pub(crate) mod load;
 mod watchers;
 
 use std::path::PathBuf;
@@ -14,6 +13,7 @@ use balsa_lab::usage;
 use tokio::runtime::Runtime;
 
 use self::load::Operation;
+use super::https_floor::Floor;
 use super::report::{Report, Row};
 use super::sample::Sample;
 use super::servers::{Program, Side, data_dir, given_or_built};
@@ -84,7 +84,7 @@ pub fn run(options: &Options) -> Result<()> {
     for side in [&ours, &theirs] {
         runtime.block_on(load::fill(&side.access))?;
     }
-    let floor = floor::Floor::start(&ours, dir.path(), &runtime)?;
+    let floor = Floor::start(&ours, dir.path(), &runtime)?;
     let wanted = |name: &str| options.only.as_ref().is_none_or(|part| name.contains(part.as_str()));
     for (name, work, aims) in LINES.into_iter().filter(|(name, ..)| wanted(name)) {
         report.floor_of_next_row(vec![measure(

@@ -18,7 +18,7 @@ use tokio::sync::broadcast;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use super::load::maps;
+use crate::api::load::maps;
 use crate::connection::{Access, Connection};
 use crate::servers::Side;
 
