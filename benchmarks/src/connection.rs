@@ -34,10 +34,6 @@ impl Access {
             .context("use the certificate")?;
         Ok(Self { port, tls: TlsConnector::from(Arc::new(config)) })
     }
-
-    pub fn at_port(&self, port: u16) -> Self {
-        Self { port, ..self.clone() }
-    }
 }
 
 pub struct Connection {

@@ -13,14 +13,12 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::runtime::Runtime;
 use tokio::sync::broadcast;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use crate::api::load::maps;
-use crate::connection::{Access, Connection};
-use crate::servers::Side;
+use crate::connection::Access;
+use crate::servers::{admin_access, local_pki};
 
 const EVENT_BYTES: usize = 480;
 /// As long as Balsa gathers events for 200 watchers.
@@ -43,8 +41,10 @@ struct Server {
 }
 
 impl Floor {
-    pub fn start(side: &Side, dir: &Path, runtime: &Runtime) -> Result<Self> {
-        let files = side.pki().serving_files();
+    /// A request gets an answer of the first length whose text is in its head.
+    pub fn start(dir: &Path, lengths: &[(&'static str, usize)]) -> Result<Self> {
+        let pki = local_pki(dir)?;
+        let files = pki.serving_files();
         let tls =
             rustls::ServerConfig::builder_with_provider(rustls::crypto::aws_lc_rs::default_provider().into())
                 .with_safe_default_protocol_versions()?
@@ -55,7 +55,7 @@ impl Floor {
                 )?;
         let server = Server {
             tls: Arc::new(tls).into(),
-            answers: runtime.block_on(answers(&side.access))?,
+            answers: lengths.iter().map(|&(mark, length)| (mark, answer(length))).collect(),
             log: File::create(dir.join("floor"))?,
             unsynced: RefCell::default(),
             events: broadcast::Sender::new(1024),
@@ -63,7 +63,7 @@ impl Floor {
         let own = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (listener, (tell, told)) =
             (own.block_on(TcpListener::bind("127.0.0.1:0"))?, std::sync::mpsc::channel());
-        let access = side.access.at_port(listener.local_addr()?.port());
+        let access = admin_access(&pki, listener.local_addr()?.port())?;
         std::thread::spawn(move || {
             tell.send(std::fs::canonicalize("/proc/thread-self")).map(|()| own.block_on(server.run(listener)))
         });
@@ -76,25 +76,10 @@ impl Floor {
     }
 }
 
-async fn answers(access: &Access) -> Result<Vec<(&'static str, Vec<u8>)>> {
-    let (mut connection, mut answers) = (Connection::open(access).await?, Vec::new());
-    for (mark, path) in [
-        ("protobuf", maps("listed")),
-        ("limit=500", maps("listed") + "?limit=500"),
-        ("/listed/", maps("listed")),
-        ("/pods/", "/api/v1/namespaces/few/pods/p0".to_owned()),
-        ("", maps("few") + "/m0"),
-    ] {
-        connection.accept =
-            if mark == "protobuf" { "application/vnd.kubernetes.protobuf" } else { "application/json" };
-        let mut body = br#"{"metadata":{"resourceVersion":"1"}}"#.to_vec();
-        body.resize(connection.ask("GET", &path, "", "").await?.length, b' ');
-        answers.push((
-            mark,
-            HEAD.iter().copied().chain(body.chunks(CHUNK_BYTES).chain([&[][..]]).flat_map(chunk)).collect(),
-        ));
-    }
-    Ok(answers)
+fn answer(length: usize) -> Vec<u8> {
+    let mut body = br#"{"metadata":{"resourceVersion":"1"}}"#.to_vec();
+    body.resize(length, b' ');
+    HEAD.iter().copied().chain(body.chunks(CHUNK_BYTES).chain([&[][..]]).flat_map(chunk)).collect()
 }
 
 const HEAD: &[u8] = b"HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n";

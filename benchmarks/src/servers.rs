@@ -61,14 +61,7 @@ impl Side {
             Program::Balsa => (24_400, balsa("store")?, balsa("apiserver")?),
             Program::Stock { server, etcd } => (25_400, Command::new(etcd), Command::new(server)),
         };
-        let options = PkiOptions {
-            host_name: "localhost".into(),
-            advertise_address: [127, 0, 0, 1].into(),
-            service_address: [10, 96, 0, 1].into(),
-            cluster_domain: "cluster.local".into(),
-            extra_sans: Vec::new(),
-        };
-        let pki = Pki::ensure(&dir.join("pki"), &options).context("make certificates")?;
+        let pki = local_pki(dir)?;
         let (endpoint, peer) =
             (format!("http://127.0.0.1:{}", port + 1), format!("http://127.0.0.1:{}", port + 2));
         member_flags(&mut store, &dir.join("store"), ["one", &endpoint, &peer], &format!("one={peer}"));
@@ -187,10 +180,6 @@ impl Side {
         Ok(())
     }
 
-    pub fn pki(&self) -> &Pki {
-        &self.pki
-    }
-
     /// Stops the API server for the time of `work`.
     pub fn without_server(
         &mut self,
@@ -244,7 +233,19 @@ fn member_flags(store: &mut Command, data: &Path, [name, endpoint, peer]: [&str;
     store.args(["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer]);
 }
 
-fn admin_access(pki: &Pki, port: u16) -> Result<Access> {
+/// Makes certificates for localhost in `dir`/pki.
+pub fn local_pki(dir: &Path) -> Result<Pki> {
+    let options = PkiOptions {
+        host_name: "localhost".into(),
+        advertise_address: [127, 0, 0, 1].into(),
+        service_address: [10, 96, 0, 1].into(),
+        cluster_domain: "cluster.local".into(),
+        extra_sans: Vec::new(),
+    };
+    Pki::ensure(&dir.join("pki"), &options).context("make certificates")
+}
+
+pub fn admin_access(pki: &Pki, port: u16) -> Result<Access> {
     let admin = pki.issue_client("admin", &["system:masters"]).context("issue a certificate")?;
     Access::new(port, pki.ca_pem(), &admin)
 }

@@ -176,3 +176,20 @@ async fn once(connection: &mut Connection, operation: Operation, number: u64) ->
     ensure!(answer.length > least, "the answer to {operation:?} is not whole");
     Ok(())
 }
+
+/// The length of the answer to each kind of request, with a text that tells its head from those of later kinds.
+pub async fn answer_lengths(access: &Access) -> Result<Vec<(&'static str, usize)>> {
+    let (mut connection, mut lengths) = (Connection::open(access).await?, Vec::new());
+    for (mark, path) in [
+        ("protobuf", maps("listed")),
+        ("limit=500", maps("listed") + "?limit=500"),
+        ("/listed/", maps("listed")),
+        ("/pods/", "/api/v1/namespaces/few/pods/p0".to_owned()),
+        ("", maps("few") + "/m0"),
+    ] {
+        connection.accept =
+            if mark == "protobuf" { "application/vnd.kubernetes.protobuf" } else { "application/json" };
+        lengths.push((mark, connection.ask("GET", &path, "", "").await?.length));
+    }
+    Ok(lengths)
+}

@@ -2,7 +2,7 @@
 //!
 //! One member of the store each, JSON over TLS, fsync on; the servers and the clients share this machine.
 
-pub(crate) mod load;
+mod load;
 mod watchers;
 
 use std::path::PathBuf;
@@ -84,7 +84,7 @@ pub fn run(options: &Options) -> Result<()> {
     for side in [&ours, &theirs] {
         runtime.block_on(load::fill(&side.access))?;
     }
-    let floor = Floor::start(&ours, dir.path(), &runtime)?;
+    let floor = Floor::start(dir.path(), &runtime.block_on(load::answer_lengths(&ours.access))?)?;
     let wanted = |name: &str| options.only.as_ref().is_none_or(|part| name.contains(part.as_str()));
     for (name, work, aims) in LINES.into_iter().filter(|(name, ..)| wanted(name)) {
         report.floor_of_next_row(vec![measure(

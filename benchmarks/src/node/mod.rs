@@ -1,6 +1,7 @@
 //! Measures the cost of an idle node, of pod start-up and of probes.
 
 mod deployment;
+mod floor;
 mod kubelet;
 mod readings;
 
@@ -12,6 +13,7 @@ use balsa_lab::{Cluster, usage};
 use clap::Parser;
 use serde_json::{Value, json};
 
+use self::floor::Messages;
 use self::readings::{Cpu, Metrics};
 use super::spread::Spread;
 
@@ -98,9 +100,9 @@ fn idle(cluster: &mut Cluster, window: Duration) -> Result<()> {
 fn one_pod(cluster: &Cluster) -> Result<()> {
     let [mut all, mut stored, mut runtime] = <[Spread; 3]>::default();
     for _ in 0..5 {
-        let before = Metrics::read(cluster)?;
+        let before = Metrics::of_agent(cluster)?;
         let times = deployment::apply(cluster, 1, &Value::Null)?;
-        let after = Metrics::read(cluster)?;
+        let after = Metrics::of_agent(cluster)?;
         let calls = ["run_podsandbox", "create_container", "start_container"].map(|call| {
             after.since(
                 &before,
@@ -119,18 +121,27 @@ fn one_pod(cluster: &Cluster) -> Result<()> {
 }
 
 fn many_pods(cluster: &mut Cluster, pods: usize) -> Result<()> {
-    let [mut all, mut balsa, mut runtime] = <[Spread; 3]>::default();
+    let [mut all, mut balsa, mut runtime, mut floor, mut writes, mut others] = <[Spread; 6]>::default();
     for _ in 0..3 {
+        let sent_before = Messages::read(cluster)?;
         let before = Cpu::read(cluster)?;
         all.add(deployment::apply(cluster, pods, &Value::Null)?.all_running);
         let used = Cpu::read(cluster)?.since(before);
         balsa.add(used.balsa * 1e3 / pods as f64);
         runtime.add(used.runtime * 1e3 / pods as f64);
+        let sent = Messages::read(cluster)?.since(sent_before);
+        let pod_bytes =
+            cluster.kubectl_ok(&["get", "--raw", "/api/v1/namespaces/default/pods"])?.len() / pods;
         deployment::delete(cluster)?;
+        floor.add(sent.floor_seconds(pod_bytes)? * 1e3 / pods as f64);
+        writes.add(sent.writes as f64 / pods as f64);
+        others.add(sent.others as f64 / pods as f64);
     }
     println!("| `kubectl apply` to Ready, {pods} pods, s | {all} | ≤ 2 |");
     println!("| … CPU of balsa for each, with its control plane, ms | {balsa} | ≤ 15 |");
     println!("| … the same of containerd, shims, runc and CNI plugins, at least | {runtime} | |");
+    let (writes, others) = (writes.median(), others.median());
+    println!("| … balsa's floor, for {writes:.1} writes and {others:.1} other messages, ms | {floor} | |");
     Ok(())
 }
 
@@ -142,9 +153,9 @@ fn probes(cluster: &mut Cluster, pods: usize, window: Duration) -> Result<()> {
     )?;
     cluster.kubectl_ok(&["rollout", "status", "deployment/bench", "--timeout=60s"])?;
     sleep(window / 6);
-    let before = Metrics::read(cluster)?;
+    let before = Metrics::of_agent(cluster)?;
     println!("| {pods} pods with an HTTP probe a second: {} | ≤ 10 |", busy(cluster, window)?);
-    let after = Metrics::read(cluster)?;
+    let after = Metrics::of_agent(cluster)?;
     let [count, sum, punctual] = ["count", "sum", "bucket{le=\"0.1\"}"]
         .map(|part| after.since(&before, &format!("kubelet_probe_lateness_seconds_{part}")));
     let (late, mean_ms) = (count - punctual, sum / count * 1e3);

@@ -1,4 +1,4 @@
-//! What balsa and its container runtime have used so far, from `/proc` and from the agent's `/metrics`.
+//! What balsa and its container runtime have used so far, from `/proc` and from `/metrics`.
 
 use std::fs;
 
@@ -60,19 +60,24 @@ fn busy_seconds() -> Result<f64> {
     Ok((ticks.iter().sum::<f64>() - ticks[3] - ticks[4]) / 100.0)
 }
 
-pub struct Metrics(String);
+pub struct Metrics(pub String);
 
 impl Metrics {
-    pub fn read(cluster: &Cluster) -> Result<Self> {
+    pub fn of_agent(cluster: &Cluster) -> Result<Self> {
         cluster.kubectl_ok(&["get", "--raw", "/api/v1/nodes/node-1/proxy/metrics"]).map(Self)
     }
 
-    /// How much the series that begin with `name` have grown together.
+    pub fn of_api_server(cluster: &Cluster) -> Result<Self> {
+        cluster.kubectl_ok(&["get", "--raw", "/metrics"]).map(Self)
+    }
+
+    /// Adds up the series that begin with `name`.
+    pub fn sum(&self, name: &str) -> f64 {
+        let lines = self.0.lines().filter(|line| line.starts_with(name));
+        lines.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum()
+    }
+
     pub fn since(&self, before: &Self, name: &str) -> f64 {
-        let sum = |page: &Self| {
-            let lines = page.0.lines().filter(|line| line.starts_with(name));
-            lines.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum::<f64>()
-        };
-        sum(self) - sum(before)
+        self.sum(name) - before.sum(name)
     }
 }
