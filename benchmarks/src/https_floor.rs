@@ -41,7 +41,7 @@ struct Server {
 }
 
 impl Floor {
-    /// A request gets an answer of the first length whose text is in its head.
+    /// `lengths` pairs a marker with a body size. A request gets the size of the first marker in its request line or headers.
     pub fn start(dir: &Path, lengths: &[(&'static str, usize)]) -> Result<Self> {
         let pki = local_pki(dir)?;
         let files = pki.serving_files();

@@ -177,7 +177,7 @@ async fn once(connection: &mut Connection, operation: Operation, number: u64) ->
     Ok(())
 }
 
-/// The length of the answer to each kind of request, with a text that tells its head from those of later kinds.
+/// Measures the response size of each kind of request, and pairs it with a marker that identifies such requests.
 pub async fn answer_lengths(access: &Access) -> Result<Vec<(&'static str, usize)>> {
     let (mut connection, mut lengths) = (Connection::open(access).await?, Vec::new());
     for (mark, path) in [

@@ -1,4 +1,4 @@
-//! What balsa and its container runtime have used so far, from `/proc` and from `/metrics`.
+//! Reads the CPU time of balsa and its runtime from `/proc`, and counters from `/metrics`.
 
 use std::fs;
 
