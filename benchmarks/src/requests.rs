@@ -9,7 +9,8 @@ use serde_json::Value;
 use crate::connection::{Access, Connection, Write};
 
 pub const CLIENTS: usize = 32;
-pub const PATIENCE: Duration = Duration::from_secs(900);
+/// The longest wait is for the deletion of 30,000 pods, which takes over ten minutes on two cores.
+pub const PATIENCE: Duration = Duration::from_secs(1800);
 const POLL_PAUSE: Duration = Duration::from_millis(100);
 
 pub async fn send_all(access: &Access, writes: impl IntoIterator<Item = Write>) -> Result<()> {
