@@ -10,12 +10,29 @@ use crate::limits;
 #[derive(Clone, Debug, Default)]
 pub struct Warnings(Arc<Mutex<Vec<String>>>);
 
+/// The warnings that a request had before its first attempt to write.
+pub struct Checkpoint<'a> {
+    warnings: &'a Warnings,
+    count: usize,
+}
+
+impl Checkpoint<'_> {
+    /// Drops the later ones before a retry: they describe a write that did not happen.
+    pub fn restore(&self) {
+        self.warnings.0.lock().truncate(self.count);
+    }
+}
+
 impl Warnings {
     pub fn add(&self, text: &str) {
         let mut texts = self.0.lock();
         if !texts.iter().any(|known| known == text) {
             texts.push(text.to_owned());
         }
+    }
+
+    pub fn checkpoint(&self) -> Checkpoint<'_> {
+        Checkpoint { warnings: self, count: self.0.lock().len() }
     }
 
     /// All so far, as many as fit into an answer.

@@ -132,7 +132,9 @@ impl<'a> Change<'a> {
         modify: impl Fn(&CachedObject, &Value) -> Result<Value, ApiError>,
     ) -> Result<Arc<CachedObject>, ApiError> {
         let mut base = Base::guess(api, self.target).await?;
+        let warnings = self.writer.warnings.checkpoint();
         for _ in 0..limits::CONFLICT_ATTEMPTS {
+            warnings.restore();
             let from = base.object.clone();
             let old = conversion::shown(&api.cache, &self.target.kind, from.clone()).await?.value();
             let attempt = match modify(&from, &old) {

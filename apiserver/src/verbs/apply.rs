@@ -31,15 +31,16 @@ pub async fn apply(api: &Api, target: &Target, writer: &Writer, apply: Apply) ->
         ownership: Ownership::Done,
         seen: Seen::Object,
     };
+    let warnings = writer.warnings.checkpoint();
     for _ in 0..limits::CONFLICT_ATTEMPTS {
         let changed =
             change.run_as("patch", api, |base, old| merged(target, writer, &object, force, base, old)).await;
         match changed {
-            Err(error) if target.subresource.is_empty() && target.is_absent(&error) => {}
+            Err(error) if target.subresource.is_empty() && target.is_absent(&error) => warnings.restore(),
             outcome => return outcome.map(|object| Written { object, created: false }),
         }
         match create_applied(api, target, writer, &object, force).await {
-            Err(error) if error.is_already_exists() => {}
+            Err(error) if error.is_already_exists() => warnings.restore(),
             outcome => return outcome,
         }
     }

@@ -13,7 +13,7 @@ use crate::pipeline::{SharedApi, Target, Writer};
 use crate::request::RequestInfo;
 use crate::storage::fake::FakeEtcd;
 
-fn target(path: &str) -> Target {
+pub(super) fn target(path: &str) -> Target {
     let info = RequestInfo::parse("POST", &format!("/api/v1/namespaces{path}"), "");
     Target::from_info(balsa_kinds::kinds::lookup("", "v1", &info.resource).unwrap().clone(), &info)
 }

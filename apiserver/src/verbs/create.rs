@@ -33,12 +33,14 @@ pub async fn make(
     target.prefix()?;
     let generates = meta::text(&object, "name").is_empty() && !meta::text(&object, "generateName").is_empty();
     let attempts = if generates { limits::GENERATE_NAME_ATTEMPTS } else { 1 };
+    let warnings = writer.warnings.checkpoint();
     for _ in 1..attempts {
         let parked = Parked::of(&object);
         match make_once(api, target.clone(), writer, object, applied).await {
             Err(error) if error.is_already_exists() => object = parked.object()?,
             outcome => return outcome,
         }
+        warnings.restore();
     }
     make_once(api, target.clone(), writer, object, applied).await
 }

@@ -64,7 +64,9 @@ pub(super) async fn run(
     admission: Admission,
 ) -> Result<Deleted, ApiError> {
     let mut base = Base::guess(api, target).await?;
+    let warnings = writer.warnings.checkpoint();
     for _ in 0..limits::CONFLICT_ATTEMPTS {
+        warnings.restore();
         let from = base.object.clone();
         let old = conversion::shown(&api.cache, &target.kind, from.clone()).await?.value();
         let admitted = match admission {

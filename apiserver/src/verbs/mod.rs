@@ -21,3 +21,5 @@ pub mod watch;
 
 #[cfg(test)]
 mod cost_test;
+#[cfg(test)]
+mod retry_test;

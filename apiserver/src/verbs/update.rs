@@ -27,8 +27,10 @@ pub async fn update(
     let modify = |base: &CachedObject, _: &Value| {
         replacement(target, first.lock().take().map_or_else(|| sent.object(), Ok)?, base)
     };
+    let warnings = writer.warnings.checkpoint();
     match Change::tracked(target, writer, aspect_of(target)).run(api, modify).await {
         Err(error) if may_create && target.is_absent(&error) => {
+            warnings.restore();
             let mut sent = sent.object()?;
             require_create(api, target, writer).await?;
             begin_create(target, writer, &mut sent)?;
