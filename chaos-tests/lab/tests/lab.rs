@@ -5,6 +5,7 @@
 
 use std::fs::{self, File};
 use std::io::Write;
+use std::ops::Range;
 use std::path::Path;
 
 use balsa_chaos_engine::history::{History, Outcome, Reply, Request};
@@ -55,6 +56,8 @@ fn certificates_are_renewed_and_a_member_is_replaced_while_clients_go_on() {
 
 #[test]
 fn a_delay_slows_every_write_until_it_is_healed() {
+    /// The scenario's latency less its jitter.
+    const LEAST_DELAY_US: u64 = 150_000;
     let runs = tempfile::tempdir().unwrap();
     let scenario = Scenario::parse(&find("slow-network").unwrap()).unwrap();
     let history = run_once(&scenario, runs.path());
@@ -62,16 +65,22 @@ fn a_delay_slows_every_write_until_it_is_healed() {
     assert_eq!(verdict.ending, Ending::Ok, "{}", verdict.text());
     let [delay, loss] = &history.faults[..] else { panic!("{:?}", history.faults) };
     assert_eq!([&delay.verb, &loss.verb], ["delay", "loss"]);
-    let quickest_us = |from, until| {
-        let puts = history.operations.iter().filter(|one| matches!(one.reply(), Some(Reply::Put)));
-        puts.filter(|one| from < one.call_us && one.return_us < until)
+    // Writes are chosen by when they began. They take so long under the delay that few also end within it.
+    let quickest_us = |began: Range<u64>| {
+        let writes = history.operations.iter().filter(|one| one.request.writes() && one.reply().is_some());
+        writes
+            .filter(|one| began.contains(&one.call_us))
             .map(|one| one.return_us - one.call_us)
             .min()
-            .unwrap()
+            .unwrap_or_else(|| panic!("no acknowledged write began in {began:?} µs: {}", verdict.text()))
     };
-    // The record includes the time to inject and to undo.
-    assert!(quickest_us(delay.from_us + 1_500_000, delay.until_us - 1_000_000) >= 150_000);
-    assert!(quickest_us(delay.until_us, u64::MAX) < 150_000);
+    // The record includes the time to inject and to undo, but a fault never ends before its planned time.
+    let plan = &scenario.faults[0];
+    let planned_end_us = u64::try_from((plan.at.unwrap() + plan.lasts).as_micros()).unwrap();
+    let delayed = quickest_us(delay.from_us + 1_500_000..planned_end_us - LEAST_DELAY_US);
+    let healed = quickest_us(delay.until_us..u64::MAX);
+    assert!(delayed >= LEAST_DELAY_US, "a write took {delayed} µs under {delay:?}");
+    assert!(healed < LEAST_DELAY_US, "the quickest write after the delay took {healed} µs");
 }
 
 fn ends_well(name: &str) -> Verdict {
