@@ -3,6 +3,7 @@
 //! Invariant: an entry is purged from the log only after a state that includes it is synced (`build_snapshot`).
 
 use std::io;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -28,7 +29,8 @@ pub struct StateMachine {
     built: bool,
     /// An apply that takes longer than this is logged and counted.
     slow: Option<(Duration, Counter)>,
-    confirmations: Confirmations,
+    /// The wrapper keeps this type unwind-safe, as it was released.
+    confirmations: AssertUnwindSafe<Confirmations>,
 }
 
 /// Records the applied position. The files are made later, on demand.
@@ -47,7 +49,7 @@ impl StateMachine {
             membership,
             built: false,
             slow: None,
-            confirmations: Confirmations::default(),
+            confirmations: AssertUnwindSafe::default(),
         }
     }
 
@@ -57,7 +59,7 @@ impl StateMachine {
     }
 
     pub(super) fn noting_commits(self, confirmations: Confirmations) -> Self {
-        Self { confirmations, ..self }
+        Self { confirmations: AssertUnwindSafe(confirmations), ..self }
     }
 
     fn meta(&self) -> SnapshotMeta {
