@@ -56,7 +56,7 @@ pub enum Error {
     #[error("nft is not installed: the service proxy needs the nftables package")]
     NftMissing,
     #[error("cannot run nft: {0}")]
-    NftRun(#[source] std::io::Error),
+    NftRun(std::io::Error),
     #[error("nft refused a transaction: {0}")]
     NftRefused(String),
     #[error("{0} is not installed")]
