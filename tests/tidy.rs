@@ -49,7 +49,7 @@ suites: base lab machinery
 compat:
 fuzz: base machinery store
 benchmarks: apiserver base client lab scheduler store wire
-chaos-tests: benchmarks chaos-engine client controller-runtime controllers kinds lab machinery schema store suites wire
+chaos-tests: base benchmarks chaos-engine client controller-runtime controllers kinds lab machinery schema store suites wire
 ";
 
 #[test]

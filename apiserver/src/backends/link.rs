@@ -7,6 +7,7 @@ use std::io;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use balsa_base::causes::root_cause;
 use balsa_base::unverified::AnyServer;
 use balsa_base::{http_client, tls_client};
 use futures::future::BoxFuture;
@@ -111,13 +112,7 @@ impl Link {
 
     /// The head of the answer; the error says why there is none.
     pub async fn send(&self, request: Request<Body>) -> Result<Response<Incoming>, String> {
-        self.client().request(request).await.map_err(|error| {
-            let mut cause: &dyn std::error::Error = &error;
-            while let Some(deeper) = cause.source() {
-                cause = deeper;
-            }
-            cause.to_string()
-        })
+        self.client().request(request).await.map_err(|error| root_cause(&error))
     }
 
     /// As `send`, for a request that asks for another protocol.

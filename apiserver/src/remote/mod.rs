@@ -9,16 +9,11 @@ mod logins;
 mod webhook;
 
 pub use answers::Answers;
+pub use balsa_base::causes::with_causes;
 pub use https::{HttpsClient, Schemes, TlsError, roots};
 pub use kubeconfig::KubeconfigError;
 pub use logins::{Login, Logins};
 pub use webhook::{CallError, RemoteWebhook};
-
-/// An error and what led to it, in one line.
-pub fn with_causes(error: &dyn std::error::Error) -> String {
-    let chain = std::iter::successors(Some(error), |error| error.source());
-    chain.map(ToString::to_string).collect::<Vec<_>>().join(": ")
-}
 
 /// The path of a server's URL as client-go sends it: without empty segments and dots. envtest's URLs have `//`.
 pub(crate) fn clean_path(path: &str) -> String {

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_base::causes::with_causes;
 use balsa_store::Config;
 use balsa_store::config::Url;
 use balsa_store::consensus::ConsensusHandle;
@@ -181,16 +182,6 @@ async fn run(identity: &Identity, ground: Ground, seat: &Mutex<Seat>) -> String 
         ended = ending => ended,
         () = serving => unreachable!("it serves for ever"),
     }
-}
-
-fn with_causes(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        text = format!("{text}: {error}");
-        cause = error.source();
-    }
-    text
 }
 
 fn dialer(network: Network, from: Place) -> Dialer {

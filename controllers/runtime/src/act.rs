@@ -10,10 +10,10 @@ pub mod step;
 mod write;
 
 use std::collections::VecDeque;
-use std::error::Error as _;
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_base::causes::with_causes;
 use balsa_client::{Client, ClientConfig};
 use futures::future::BoxFuture;
 use futures::stream::{self, StreamExt};
@@ -79,13 +79,7 @@ impl ActError {
 
     /// The error with its causes, on one line.
     pub fn chain(&self) -> String {
-        let mut text = self.action.clone();
-        let mut cause = self.source();
-        while let Some(error) = cause {
-            text = format!("{text}: {error}");
-            cause = error.source();
-        }
-        text
+        with_causes(self)
     }
 }
 

@@ -5,6 +5,7 @@
 pub mod atomic_file;
 pub mod backoff;
 pub mod blocking;
+pub mod causes;
 pub mod certified_key;
 pub mod client_cert;
 pub mod flags;

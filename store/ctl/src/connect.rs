@@ -7,6 +7,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+pub use balsa_base::causes::root_cause;
 use balsa_base::grpc_target::{Target, Tls};
 use balsa_base::server_cert;
 use balsa_store::config::{Address, Url};
@@ -300,14 +301,6 @@ fn read(path: &Path) -> Result<Vec<u8>, Failure> {
         };
         Failure::bad_args(format!("open {}: {reason}", path.display()))
     })
-}
-
-pub fn root_cause(error: &dyn std::error::Error) -> String {
-    let mut cause = error;
-    while let Some(source) = cause.source() {
-        cause = source;
-    }
-    cause.to_string()
 }
 
 /// Lists the members of the cluster.

@@ -11,6 +11,7 @@ use self::overlay::Overlay;
 use super::failure::{BAD_ARGS, Failure};
 use super::flags::{Flags, Format};
 use super::say;
+use balsa_base::causes::with_causes;
 use balsa_store::apply::{Applier, ApplyOptions, applier};
 use balsa_store::backend::{Backend, BackendError, Column, RocksBackend};
 use balsa_store::consensus::wal::look::{self, EntryLook, Look};
@@ -55,13 +56,7 @@ pub fn run(flags: &Flags, args: &Args) -> Result<(), Failure> {
 }
 
 fn unreadable(member: &Path, error: &dyn std::error::Error) -> Failure {
-    let mut text = format!("{} does not read: {error}", member.display());
-    let mut cause = error.source();
-    while let Some(source) = cause {
-        text.push_str(&format!(": {source}"));
-        cause = source.source();
-    }
-    Failure::new(BAD_ARGS, text)
+    Failure::new(BAD_ARGS, format!("{} does not read: {}", member.display(), with_causes(error)))
 }
 
 /// Applies the log to its end: the commit index on disk lags, so stopping there would miss acknowledged writes.

@@ -1,10 +1,10 @@
 //! The task that follows Node objects and the kernel's links: it plans, applies, and publishes this node's offer.
 
 use std::collections::BTreeSet;
-use std::error::Error as _;
 use std::io;
 use std::time::Duration;
 
+use balsa_base::causes::with_causes;
 use balsa_client::{Client, Event, ObjectRef, Patch, Reflector, Scope, Store};
 use k8s_openapi::api::core::v1::Node;
 use serde_json::json;
@@ -91,9 +91,7 @@ impl Network {
             let mut problems = BTreeSet::new();
             let outcome = self.sync(&mut problems).await;
             if let Err(error) = &outcome {
-                problems.insert(
-                    error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}")),
-                );
+                problems.insert(with_causes(error));
             }
             // A node that joins has no offer for a moment, so only problems that last are logged, each once.
             told.retain(|problem| problems.contains(problem));

@@ -6,6 +6,7 @@ pub mod restore;
 pub mod save;
 pub mod status;
 
+use balsa_base::causes::with_causes;
 use balsa_store::snapshot_file::FileError;
 use clap::Subcommand;
 
@@ -32,13 +33,7 @@ pub async fn run(flags: &Flags, verb: Verb) -> Result<(), Failure> {
 
 /// An error of a file, with its causes, in one line.
 pub(super) fn file_failure(error: &dyn std::error::Error) -> Failure {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        text.push_str(&format!(": {error}"));
-        cause = error.source();
-    }
-    Failure::new(ERROR, text)
+    Failure::new(ERROR, with_causes(error))
 }
 
 impl From<FileError> for Failure {
