@@ -1,0 +1,98 @@
+# shellcheck shell=bash
+# Installs the Debian packages and the Rust toolchain that a command of ./dev needs.
+
+# need COMMAND PACKAGE: remembers the Debian package if the command is not there.
+MISSING=()
+need() { command -v "$1" >/dev/null 2>&1 || [ -e "$1" ] || MISSING+=("$2"); }
+
+install_missing() {
+  [ ${#MISSING[@]} -gt 0 ] || return 0
+  command -v apt-get >/dev/null || die "missing: ${MISSING[*]} (Debian package names); install them with this system's package tool and call again"
+  [ "$(id -u)" = 0 ] || die "missing: ${MISSING[*]}; run as root, or install them with: sudo apt-get install ${MISSING[*]}"
+  say "installing ${MISSING[*]}"
+  apt-get update -qq
+  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${MISSING[@]}" >/dev/null
+  MISSING=()
+}
+
+need_build() {
+  need g++ g++
+  need make make
+  need curl curl
+  # curl only recommends it, and without it neither rustup nor cargo trusts a server.
+  need /etc/ssl/certs/ca-certificates.crt ca-certificates
+  need clang clang
+  compgen -G '/usr/lib/llvm-*/lib/libclang*.so*' >/dev/null || MISSING+=(libclang-dev)
+}
+
+need_run() {
+  need containerd containerd
+  need runc runc
+  need nft nftables
+  need ip iproute2
+  need conntrack conntrack
+  { [ -e /usr/lib/cni/bridge ] || [ -e /opt/cni/bin/bridge ]; } || MISSING+=(containernetworking-plugins)
+  need /bin/busybox busybox-static
+}
+
+need_test() {
+  need etcd etcd-server
+  need etcdctl etcd-client
+  need kubectl kubernetes-client
+  need nsenter util-linux
+  need openssl openssl
+  need age age
+  need iptables iptables
+  need wg wireguard-tools
+  need wireguard-go wireguard-go
+  need dbus-daemon dbus-daemon
+  need haproxy haproxy
+  need docker-registry docker-registry
+  need tinyproxy tinyproxy-bin
+  need prometheus prometheus
+  need jq jq
+  need chromedriver chromium-driver
+  need_package
+}
+
+need_package() {
+  need strip binutils
+  need dpkg-shlibdeps dpkg-dev
+  need /bin/busybox busybox-static
+}
+
+need_lab() {
+  need iptables iptables
+  need nft nftables
+  need ip iproute2
+  need nsenter util-linux
+  need etcd etcd-server
+  # Of a cluster's machines.
+  need_run
+  need kubectl kubernetes-client
+}
+
+version_at_least() { [ "$(printf '%s\n%s\n' "$2" "$1" | sort -V | head -n 1)" = "$2" ]; }
+
+rust() {
+  local have
+  [ -f "$HOME/.cargo/env" ] && . "$HOME/.cargo/env"
+  have=$(rustc --version 2>/dev/null | cut -d' ' -f2 || true)
+  if [ -n "$have" ] && version_at_least "$have" "$RUST_MINIMUM"; then return; fi
+  if command -v rustup >/dev/null; then
+    say "updating Rust (have ${have:-none}, need $RUST_MINIMUM)"
+    rustup toolchain install "$RUST_MINIMUM" --profile minimal -c clippy -c rustfmt ||
+      die "Rust $RUST_MINIMUM or newer is needed and rustup could not fetch it: install it by hand (rustup.rs) and call again"
+    export RUSTUP_TOOLCHAIN=$RUST_MINIMUM
+    return
+  fi
+  say "installing Rust $RUST_MINIMUM through rustup"
+  { curl --proto '=https' --tlsv1.2 -sSf https://sh.rustup.rs | sh -s -- -y -q --profile minimal --default-toolchain "$RUST_MINIMUM" -c clippy -c rustfmt; } ||
+    die "Rust $RUST_MINIMUM or newer is needed and rustup could not be reached: install it by hand (rustup.rs) and call again"
+  . "$HOME/.cargo/env"
+}
+
+# need_cargo_tool CRATE [FLAGS]
+need_cargo_tool() {
+  command -v "$1" >/dev/null || { say "installing $1"; CARGO_TARGET_DIR=$CARGO_TARGET_DIR/tools cargo install --locked "$@"; }
+}
