@@ -8,13 +8,14 @@
 //! The contract is in the module above. Between two subscriptions there is a pause, which grows while they end at once.
 //! A store that was restored from a snapshot also shows as `compacted`: its revisions begin anew, below those seen before.
 
-use std::collections::HashSet;
-use std::sync::Arc;
-use std::time::Duration;
+mod follow;
+mod sink;
 
-use balsa_base::backoff::{Backoff, jittered};
+use std::sync::Arc;
+
+use balsa_wire::resources::{Projection, Target, WatchCreate};
+use futures::future::BoxFuture;
 use tokio::sync::mpsc;
-use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::api::Client;
@@ -22,24 +23,10 @@ use super::error::Error;
 use super::json::{decode, with_api_version};
 use super::object::{ObjectKey, PartialObject, Resource, ResourceType, target_of};
 use super::store::{self, IndexFn, Store, Writer};
-use super::watch::Subscription;
-use balsa_wire::resources::watch_event::Type;
-use balsa_wire::resources::watch_response::Response;
-use balsa_wire::resources::{Projection, Target, WatchCreate, WatchEvent};
+use sink::TypedSink;
 
 /// Events buffered per subscriber before the reflector waits for it.
 const EVENTS_PER_SUBSCRIBER: usize = 1024;
-/// Wait after the server refused a subscription (for example before RBAC is there).
-const REFUSED_RETRY: Duration = Duration::from_millis(500);
-/// The same after 429, with the longest wait of client-go. Quick retries of all nodes would keep the server overloaded.
-const OVERLOADED_RETRY: Backoff = Backoff { first: Duration::from_secs(1), longest: Duration::from_secs(30) };
-/// A few refusals are normal while a cluster starts.
-const REFUSALS_BEFORE_WARNING: u64 = 10;
-/// First and longest pause before a subscription is made again. A server that ends each of them would otherwise be asked
-/// thousands of times a second.
-const PAUSE: Backoff = Backoff { first: Duration::from_millis(10), longest: Duration::from_secs(1) };
-/// A subscription that lived this long did not end at once.
-const LASTING: Duration = Duration::from_secs(5);
 
 /// What changed.
 #[derive(Debug)]
@@ -192,23 +179,16 @@ impl<K: Send + Sync + 'static> Reflector<K> {
         receiver
     }
 
-    /// Runs until shutdown.
-    pub async fn run(mut self, shutdown: CancellationToken) {
-        self.built();
-        let Some((writer, store)) = self.built.take() else { return };
-        let following = Following {
+    /// Runs until shutdown. The future is boxed, so that all kinds share one loop and one type of task.
+    pub fn run(mut self, shutdown: CancellationToken) -> BoxFuture<'static, ()> {
+        let (writer, store) = self.built.take().unwrap_or_else(|| store::new(self.indexes));
+        let sink = TypedSink {
             writer,
-            // Kept so that the store outlives a reflector whose readers come later.
             _store: store,
             subscribers: self.subscribers,
             read: self.read,
             trim: self.trim,
-            over_rest: false,
-            refusals: 0,
-            kind: self.target.resource.clone(),
-            seen: Some(HashSet::new()),
-            announced: false,
-            resource_version: 0,
+            pending: None,
         };
         let create = WatchCreate {
             watch_id: 0,
@@ -218,206 +198,14 @@ impl<K: Send + Sync + 'static> Reflector<K> {
             field_selector: self.scope.field_selector,
             projection: self.projection as i32,
         };
-        tokio::select! {
-            () = shutdown.cancelled() => {}
-            () = following.follow(&self.client, create) => {}
-        }
-    }
-}
-
-/// The state between answers.
-struct Following<K> {
-    writer: Writer<K>,
-    _store: Store<K>,
-    subscribers: Vec<mpsc::Sender<Event<K>>>,
-    read: Read<K>,
-    trim: fn(&mut K),
-    /// The gRPC service does not know the resource; an aggregated server may.
-    over_rest: bool,
-    /// Subscriptions refused since the last one that synced.
-    refusals: u64,
-    kind: String,
-    /// Keys named since the initial set began; None once it is complete.
-    seen: Option<HashSet<ObjectKey>>,
-    announced: bool,
-    /// Where to resume; 0 asks for the initial set.
-    resource_version: u64,
-}
-
-/// What to do after an answer.
-enum Next {
-    Go,
-    /// Subscribe again, from `resource_version`.
-    Resubscribe,
-    /// Subscribe again after a pause.
-    Refused(Duration),
-}
-
-impl Next {
-    fn least_pause(&self) -> Duration {
-        match self {
-            Next::Go | Next::Resubscribe => PAUSE.first,
-            Next::Refused(pause) => *pause,
-        }
-    }
-}
-
-impl<K: Send + Sync + 'static> Following<K> {
-    async fn follow(mut self, client: &Client, create: WatchCreate) {
-        let mut pause = PAUSE.first;
-        loop {
-            let began = Instant::now();
-            if self.resource_version == 0 {
-                self.seen = Some(HashSet::new());
-                if self.announced {
-                    self.publish(Event::Restarted).await;
-                }
-            }
-            let create = WatchCreate { resource_version: self.resource_version, ..create.clone() };
-            let link = if self.over_rest { client.rest_watches() } else { client.watches() };
-            let least = match link.subscribe(create).await {
-                Some(subscription) => self.drain(subscription).await.least_pause(),
-                // The stream could not be opened.
-                None => PAUSE.first,
-            };
-            pause = if began.elapsed() >= LASTING { PAUSE.first } else { PAUSE.after(pause) };
-            tokio::time::sleep(jittered(pause).max(least)).await;
-        }
-    }
-
-    async fn drain(&mut self, mut subscription: Subscription) -> Next {
-        while let Some(response) = subscription.next().await {
-            match self.take(response).await {
-                Next::Go => {}
-                end => return end,
-            }
-        }
-        Next::Resubscribe
-    }
-
-    async fn take(&mut self, response: Response) -> Next {
-        match response {
-            Response::Events(events) => {
-                for event in events.events {
-                    self.apply(event).await;
-                }
-                Next::Go
-            }
-            Response::Synced(mark) => {
-                self.finish_initial(mark.resource_version).await;
-                self.reached(mark.resource_version);
-                Next::Go
-            }
-            Response::Progress(mark) => {
-                self.reached(mark.resource_version);
-                Next::Go
-            }
-            Response::Compacted(_) => {
-                self.resource_version = 0;
-                Next::Resubscribe
-            }
-            Response::Ended(end) => {
-                let reason = String::from_utf8_lossy(&end.status).into_owned();
-                tracing::debug!(kind = %self.kind, reason, "watch refused or ended by the server");
-                self.refusals += 1;
-                if self.refusals == REFUSALS_BEFORE_WARNING {
-                    tracing::warn!(kind = %self.kind, reason, "the apiserver keeps refusing a watch");
-                }
-                let error = decode("status", &end.status).map(Error::Api);
-                let is_overloaded = error.as_ref().is_ok_and(|error| error.code() == Some(429));
-                self.over_rest |= error.is_ok_and(|error| error.is_unknown_resource());
-                self.resource_version = 0;
-                Next::Refused(if is_overloaded {
-                    jittered(OVERLOADED_RETRY.nth(self.refusals.min(10) as u32 - 1))
-                } else {
-                    REFUSED_RETRY
-                })
-            }
-        }
-    }
-
-    async fn apply(&mut self, event: WatchEvent) {
-        let (key, mut object) = match (self.read)(&event.json) {
-            Ok(read) => read,
-            Err(error) => {
-                tracing::error!(kind = %self.kind, %error, "object skipped; its last readable state stays");
-                return self.skip(&event).await;
-            }
-        };
-        (self.trim)(&mut object);
-        let object = Arc::new(object);
-        if event.r#type == Type::Deleted as i32 {
-            self.writer.remove(&key);
-            self.note(event.resource_version);
-            return self.publish(Event::Deleted(object)).await;
-        }
-        if let Some(seen) = &mut self.seen {
-            seen.insert(key.clone());
-        }
-        let old = self.writer.apply(key, object.clone());
-        self.note(event.resource_version);
-        self.publish(Event::Applied { old, new: object }).await;
-    }
-
-    /// An object that cannot be read is there all the same: told as deleted, its dependents would go and others would take its
-    /// place.
-    async fn skip(&mut self, event: &WatchEvent) {
-        let Ok(object) = decode::<PartialObject>("metadata", &event.json) else { return };
-        let key = ObjectKey::of_meta(&object.metadata);
-        if event.r#type == Type::Deleted as i32 {
-            if let Some(last) = self.writer.remove(&key) {
-                self.publish(Event::Deleted(last)).await;
-            }
-        } else if let Some(seen) = &mut self.seen {
-            seen.insert(key);
-        }
-        self.note(event.resource_version);
-    }
-
-    /// Deletes what an initial set did not name, then announces it.
-    async fn finish_initial(&mut self, revision: u64) {
-        let Some(seen) = self.seen.take() else { return };
-        let mut gone = self.writer.keys();
-        gone.retain(|key| !seen.contains(key));
-        // A fixed order lets the simulator replay a run.
-        gone.sort();
-        for key in gone {
-            if let Some(object) = self.writer.remove(&key) {
-                self.publish(Event::Deleted(object)).await;
-            }
-        }
-        self.announced = true;
-        self.refusals = 0;
-        self.writer.set_synced();
-        self.publish(Event::Synced(revision)).await;
-    }
-
-    /// An event's own revision may only be resumed from once the initial set is complete.
-    fn note(&mut self, resource_version: u64) {
-        if self.seen.is_none() {
-            self.reached(resource_version);
-        }
-    }
-
-    fn reached(&mut self, resource_version: u64) {
-        self.resource_version = self.resource_version.max(resource_version);
-        self.writer.advance(resource_version);
-    }
-
-    async fn publish(&mut self, event: Event<K>) {
-        let mut gone = false;
-        for subscriber in &self.subscribers {
-            gone |= subscriber.send(event.clone()).await.is_err();
-        }
-        if gone {
-            self.subscribers.retain(|subscriber| !subscriber.is_closed());
-        }
+        follow::run(self.client, create, Box::new(sink), shutdown)
     }
 }
 
 #[cfg(test)]
 pub(crate) mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
+    use std::time::Duration;
 
     use async_trait::async_trait;
     use bytes::Bytes;
@@ -428,10 +216,12 @@ pub(crate) mod tests {
 
     use super::super::transport::{Transport, WatchStream};
     use super::*;
+    use balsa_wire::resources::watch_event::Type;
     use balsa_wire::resources::watch_request::Request;
+    use balsa_wire::resources::watch_response::Response;
     use balsa_wire::resources::{
-        CreateRequest, DeleteRequest, GetRequest, ListRequest, PatchRequest, UpdateRequest, WatchEvents,
-        WatchMark, WatchRequest, WatchResponse,
+        CreateRequest, DeleteRequest, GetRequest, ListRequest, PatchRequest, UpdateRequest, WatchEvent,
+        WatchEvents, WatchMark, WatchRequest, WatchResponse,
     };
 
     /// What a server does with watches, and how often it was asked.
