@@ -5,18 +5,50 @@
 MISSING=()
 need() { command -v "$1" >/dev/null 2>&1 || [ -e "$1" ] || MISSING+=("$2"); }
 
+is_root() { [ "$(id -u)" = 0 ]; }
+
+# Debian starts the service of each package that it installs. The tests run their own, and etcd's would take the store's ports.
+UNWANTED_SERVICES=(etcd-server:etcd haproxy:haproxy prometheus:prometheus docker-registry:docker-registry)
+
 install_missing() {
+  local entry new_services=()
   [ ${#MISSING[@]} -gt 0 ] || return 0
+  mapfile -t MISSING < <(printf '%s\n' "${MISSING[@]}" | sort -u)
   command -v apt-get >/dev/null || die "missing: ${MISSING[*]} (Debian package names); install them with this system's package tool and call again"
-  [ "$(id -u)" = 0 ] || die "missing: ${MISSING[*]}; run as root, or install them with: sudo apt-get install ${MISSING[*]}"
+  is_root || die "missing: ${MISSING[*]}; run as root, or install them with: sudo apt-get install ${MISSING[*]}"
+  for entry in "${UNWANTED_SERVICES[@]}"; do
+    if [[ " ${MISSING[*]} " == *" ${entry%:*} "* ]] && ! dpkg --status "${entry%:*}" &>/dev/null; then new_services+=("${entry#*:}"); fi
+  done
   say "installing ${MISSING[*]}"
   apt-get update -qq
   DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${MISSING[@]}" >/dev/null
   MISSING=()
+  if [ ${#new_services[@]} -gt 0 ] && [ -d /run/systemd/system ]; then systemctl disable --now "${new_services[@]}"; fi
 }
+
+# Debian has a package of kubectl. On Ubuntu, and for a user without root, upstream's build goes into the build directory.
+find_kubectl() {
+  local architecture=amd64 file=$CARGO_TARGET_DIR/tools/bin/kubectl url
+  PATH=$PATH:${file%/*}
+  ! command -v kubectl >/dev/null || return 0
+  if is_root && grep -qx ID=debian /etc/os-release; then
+    MISSING+=(kubernetes-client)
+    return
+  fi
+  install_missing
+  [ "$(uname -m)" = x86_64 ] || architecture=arm64
+  url=https://dl.k8s.io/release/$KUBECTL_VERSION/bin/linux/$architecture/kubectl
+  say "downloading $url"
+  curl -fsSL --connect-timeout 20 --create-dirs --output "$file.partial" "$url" &&
+    sha256sum --check --quiet <<<"$(curl -fsSL --connect-timeout 20 "$url.sha256")  $file.partial" &&
+    chmod +x "$file.partial" && mv "$file.partial" "$file"
+}
+
+need_kubectl() { find_kubectl || die "kubectl could not be downloaded: put one on the PATH and call again"; }
 
 need_build() {
   need g++ g++
+  need git git
   need make make
   need curl curl
   # curl only recommends it, and without it neither rustup nor cargo trusts a server.
@@ -38,7 +70,7 @@ need_run() {
 need_test() {
   need etcd etcd-server
   need etcdctl etcd-client
-  need kubectl kubernetes-client
+  need_kubectl
   need nsenter util-linux
   need openssl openssl
   need age age
@@ -57,6 +89,7 @@ need_test() {
 
 need_package() {
   need strip binutils
+  need jq jq
   need dpkg-shlibdeps dpkg-dev
   need /bin/busybox busybox-static
 }
@@ -69,7 +102,7 @@ need_lab() {
   need etcd etcd-server
   # Of a cluster's machines.
   need_run
-  need kubectl kubernetes-client
+  need_kubectl
 }
 
 version_at_least() { [ "$(printf '%s\n%s\n' "$2" "$1" | sort -V | head -n 1)" = "$2" ]; }

@@ -1,21 +1,153 @@
 # shellcheck shell=bash
 # ./dev up and ./dev down.
 
+# What the quick build needs, with cargo's downloads.
+BUILD_DISK_GIB=5
+BUILD_MEMORY_GIB=3
+SIMULATED_NODES=3
+
 up() {
-  need_build; need_run; need kubectl kubernetes-client; install_missing; rust; build "${PROGRAMS[@]}"
-  [ "$(id -u)" = 0 ] || die "a node starts containers and networks: run ./dev up as root"
+  local obstacle
+  check_machine
+  [ -n "$GIVEN_BIN_DIR" ] || need_build
+  find_kubectl || say "kubectl could not be downloaded; the examples need one on the PATH"
+  install_missing
+  obstacle=$(obstacle_to_containers)
+  if [ -n "$obstacle" ]; then
+    [ $# = 0 ] || die "$obstacle, so the nodes would be simulated, and flags of balsa up have no effect: leave out $*"
+    say "$obstacle, so the nodes will be simulated: pods become Ready, but nothing runs in them"
+  elif [ $# = 0 ]; then
+    check_ports
+  fi
+  if [ -z "$GIVEN_BIN_DIR" ]; then
+    rust
+    build "${PROGRAMS[@]}"
+    say "this is the quick build, which runs several times slower than the release of ./dev package"
+  fi
+  if [ -n "$obstacle" ]; then up_simulated; else up_with_containers "$@"; fi
+}
+
+check_machine() {
+  local place=$CARGO_TARGET_DIR free_gib memory_gib
+  [ "$(uname -s)" = Linux ] || die "Balsa runs only on Linux: use a virtual machine with Debian or Ubuntu"
+  [[ $(uname -m) == @(x86_64|aarch64) ]] || die "Balsa runs only on amd64 and arm64, and this machine is $(uname -m)"
+  if [ -n "$GIVEN_BIN_DIR" ] || [ -x "$BIN/balsa" ]; then return; fi
+  until [ -d "$place" ]; do place=$(dirname "$place"); done
+  [ -w "$place" ] || die "cannot write to $place: set CARGO_TARGET_DIR to a directory that you own"
+  # An interrupted build has taken a part of the space already.
+  free_gib=$(df --output=avail --block-size=1G "$place" | tail -n 1)
+  [ -d "$BIN" ] || ((free_gib >= BUILD_DISK_GIB)) ||
+    die "the build needs $BUILD_DISK_GIB GiB, and $place has $((free_gib)): free some space, or set CARGO_TARGET_DIR"
+  memory_gib=$(awk '/^(Mem|Swap)Total:/ { kib += $2 } END { printf "%.0f", kib / 1048576 }' /proc/meminfo)
+  ((memory_gib >= BUILD_MEMORY_GIB)) || die "the build needs $BUILD_MEMORY_GIB GiB of memory, and this machine has $memory_gib: add swap space"
+}
+
+# Prints why containers cannot run here, or nothing. It installs the runtime only where that can work.
+obstacle_to_containers() {
+  local error
+  if ! is_root; then
+    echo "containers need root"
+  elif ! error=$(unshare --mount --net --pid --fork --mount-proc true 2>&1); then
+    echo "namespaces cannot be created here ($error)"
+  elif ! (need_run && install_missing) >&2; then
+    echo "the container runtime could not be installed"
+  elif ! error=$(unshare --net sh -c 'ip link add one type veth peer name two && nft add table ip balsa' 2>&1); then
+    echo "this kernel has no veth or no nftables (${error%%$'\n'*})"
+  elif ! error=$(run_a_container 2>&1); then
+    echo "runc cannot start a container here (${error##*$'\n'})"
+  fi
+}
+
+run_a_container() (
+  bundle=$(mktemp -d) || exit
+  trap 'rm -rf --one-file-system "$bundle"' EXIT
+  cd "$bundle" && install -D /bin/busybox rootfs/bin/sh && runc spec && sed -i 's/"terminal": true/"terminal": false/' config.json &&
+    runc --root state run "balsa-probe-$$" </dev/null
+)
+
+# `balsa up` checks all its ports, but only after the build. Its configuration file may choose others.
+check_ports() {
+  local port
+  [ ! -e "${BALSA_CONFIG:-/etc/balsa/config.yaml}" ] || return 0
+  for port in 6443 2379 2380 10250; do
+    [ -z "$(ss -Hltn "sport = :$port")" ] ||
+      die "port $port is in use, perhaps by a cluster that runs already: stop it (ss -ltnp names it), or choose other ports (./dev up --secure-port …)"
+  done
+}
+
+up_with_containers() {
   local image=$DATA_DIR/node/runtime/images/busybox.tar
   if [ ! -e "$image" ]; then
-    mkdir -p "$DATA_DIR/node/runtime/images"
-    "$BIN/balsa" image-tar --program /bin/busybox --name balsa.local/busybox:latest --name balsa.local/busybox:1 --output "$image"
+    mkdir -p "${image%/*}"
+    "$BALSA_BIN_DIR/balsa" image-tar --program /bin/busybox --name balsa.local/busybox:latest --name balsa.local/busybox:1 --output "$image"
   fi
-  say "programs: $BIN/balsa, $BIN/balsactl, $(command -v kubectl)"
-  exec "$BIN/balsa" up --data-dir "$DATA_DIR" "$@"
+  exec "$BALSA_BIN_DIR/balsa" up --data-dir "$DATA_DIR" "$@" > >(follow_cluster "$@")
+}
+
+up_simulated() {
+  exec "$BALSA_BIN_DIR/balsa" sandbox --nodes "$SIMULATED_NODES" > >(follow_sandbox)
+}
+
+# The followers copy the server's output, and add the examples once it is ready. They outlive Ctrl-C, to copy its last lines.
+follow_cluster() {
+  local line flags
+  trap '' INT TERM
+  set +e
+  flag() { sed -n "s/^--$1=//p" <<<"$flags" | tail -n 1; }
+  while IFS= read -r line; do
+    printf '%s\n' "$line"
+    [[ $line == '  export KUBECONFIG='* ]] || continue
+    flags=$("$BALSA_BIN_DIR/balsa" up --data-dir "$DATA_DIR" "$@" --print-flags apiserver)
+    print_examples "another root shell" "curl --retry 5 --retry-all-errors http://$(flag advertise-address):30080/" \
+      "KUBECONFIG=${line#*=}" "ETCDCTL_ENDPOINTS=$(flag etcd-servers)" "ETCDCTL_CACERT=$(flag etcd-cafile)" \
+      "ETCDCTL_CERT=$(flag etcd-certfile)" "ETCDCTL_KEY=$(flag etcd-keyfile)"
+    echo "Ctrl-C stops the control plane, and ./dev down also the containers."
+  done
+}
+
+follow_sandbox() {
+  local kubeconfig
+  trap '' INT TERM
+  read -r kubeconfig || return 0
+  echo "the control plane is up, with $SIMULATED_NODES simulated nodes"
+  print_examples "another shell" "kubectl get pods -o wide" "KUBECONFIG=$kubeconfig" "ETCDCTL_ENDPOINTS=unix://${kubeconfig%/*}/client.sock"
+  echo "Ctrl-C stops this cluster, and deletes it."
+  cat
+}
+
+# print_examples SHELL COMMAND-THAT-SHOWS-THE-WORKLOAD VARIABLE=VALUE...
+print_examples() {
+  local file=$CARGO_TARGET_DIR/up.env
+  mkdir -p "$CARGO_TARGET_DIR"
+  {
+    printf 'export PATH=%q:"$PATH":%q\n' "$BALSA_BIN_DIR" "$CARGO_TARGET_DIR/tools/bin"
+    echo "unset ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY"
+    printf 'export %q\n' "${@:3}"
+  } >"$file"
+  cat <<TEXT
+
+Three things to try in $1. None pulls an image.
+
+    cd $(printf %q "$PWD") && . $(printf %q "$file")
+
+  1. Run a workload:
+    kubectl apply -f examples/hello.yaml
+    kubectl rollout status deployment/hello
+    $2
+
+  2. Change it, and ask who changed what:
+    kubectl scale deployment/hello --replicas=2
+    balsa history deployment/hello --no-status
+
+  3. See the same object in the store:
+    balsactl get /registry/deployments/ --prefix --keys-only
+    balsactl history /registry/deployments/default/hello --limit 3
+
+TEXT
 }
 
 down() {
-  local wipe=""
-  [ "${1:-}" = --wipe ] && wipe=--wipe
-  [ -x "$BIN/balsa" ] || die "nothing is built here, so nothing of ./dev up can run"
-  exec "$BIN/balsa" down --data-dir "$DATA_DIR" $wipe
+  [[ $* == "" || $* == --wipe ]] || die "usage: ./dev down [--wipe]"
+  [ -x "$BALSA_BIN_DIR/balsa" ] || die "nothing is built here, so nothing of ./dev up can run"
+  exec "$BALSA_BIN_DIR/balsa" down --data-dir "$DATA_DIR" "$@"
 }

@@ -14,5 +14,5 @@ refuses() { matches 1 "$@" || die "$@"; }
 omits() { says '' "${@:2}"; [[ ! $output =~ $1 ]] || die "must omit" "$@"; }
 eventually() {
   local end=$((SECONDS + 120))
-  until matches "$@"; do ((SECONDS < end)) || die "$@"; done
+  until matches "$@"; do ((SECONDS < end)) || die "$@"; sleep 0.2; done
 }

@@ -47,6 +47,7 @@ workloads: base chaos-engine wire
 lab: base chaos-engine client faults wire workloads
 suites: base lab machinery
 compat:
+runner:
 fuzz: base machinery store
 benchmarks: apiserver base client lab scheduler store wire
 chaos-tests: base benchmarks chaos-engine client controller-runtime controllers kinds lab machinery schema store suites wire
@@ -108,6 +109,27 @@ fn every_source_file_says_what_it_is_for() {
         }
     }
     assert!(silent.is_empty(), "files that do not open with //!: {silent:#?}");
+}
+
+/// The quick build has no debug assertions, and `./dev test` runs no doctests.
+#[test]
+fn no_check_is_written_where_it_never_runs() {
+    let macro_name = ["debug", "assert"].join("_");
+    for path in sources() {
+        let text = read(&path);
+        let has_macro = ["!", "_eq!", "_ne!"].iter().any(|end| text.contains(&format!("{macro_name}{end}")));
+        assert!(!has_macro, "{}: use assert! instead of {macro_name}!", path.display());
+        let docs = text
+            .lines()
+            .map(str::trim)
+            .filter_map(|line| line.strip_prefix("///").or(line.strip_prefix("//!")));
+        let mut opening_fences = docs.filter_map(|line| line.trim().strip_prefix("```")).step_by(2);
+        assert!(
+            opening_fences.all(|language| language == "text"),
+            "{}: make the doctest a test",
+            path.display()
+        );
+    }
 }
 
 /// The name and folder of each package in the workspace.

@@ -1,4 +1,6 @@
 //! Writes the schemas of `k8s-openapi` as data for `src/openapi/types.rs`. The code that produces them is several times as large.
+//!
+//! Also sets `cfg(quick_build)`, for checks that cost too much in a release.
 
 mod types;
 
@@ -15,6 +17,10 @@ use crate::types::{COMMON_TYPES, KIND_TYPES, KindType, RETIRED_KINDS};
 
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed=build");
+    println!("cargo::rustc-check-cfg=cfg(quick_build)");
+    if env::var("PROFILE")? == "debug" {
+        println!("cargo::rustc-cfg=quick_build");
+    }
     let mut generator = SchemaSettings::openapi3().into_generator();
     let (mut kinds, mut common, mut schemas) = (String::new(), String::new(), String::new());
     let current = KIND_TYPES.iter().map(|KindType { group, version, kind, listed, describe }| {

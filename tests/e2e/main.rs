@@ -8,6 +8,7 @@ mod clients;
 mod config;
 mod crash;
 mod debug_pages;
+mod dev_up;
 mod devices;
 mod down;
 mod faults;
@@ -136,6 +137,7 @@ fn main() -> ExitCode {
         shared.trial("kill_nine_under_load_loses_nothing", crash::kill_nine_under_load),
         shared.trial("down_leaves_nothing_in_the_kernel", down::down_leaves_nothing_in_the_kernel),
         trial("getting_started_commands_run", getting_started::commands_run),
+        trial("dev_up_starts_a_node_and_its_examples_run", dev_up::examples_run),
         trial("unfit_hosts_are_told", unfit::unfit_hosts_are_told),
         trial("kubeadms_file_starts_and_acts", config::kubeadms_file_starts_and_acts),
         trial("node_limits_hold_and_a_full_disk_passes", limits::hold_and_a_full_disk_passes),

@@ -19,7 +19,7 @@ pub const DELETIONS: &str = r#"
     kubectl create configmap dependent
     kubectl patch configmap dependent -p "metadata: {ownerReferences: [{apiVersion: v1, kind: ConfigMap, name: owner, uid: $uid}]}"
     kubectl delete configmap owner
-    timeout 60 sh -c 'until kubectl get configmap dependent 2>&1 | grep NotFound; do :; done'
+    timeout 60 sh -c 'until kubectl get configmap dependent 2>&1 | grep NotFound; do sleep 0.2; done'
     kubectl create namespace doomed
     kubectl -n doomed create configmap inside
     kubectl delete namespace doomed --timeout=60s

@@ -361,10 +361,10 @@ pub(super) fn put(
     let value = Bytes::copy_from_slice(&kv.value);
     let own = resource.own_writes.lock().take(&key, &value, kv.mod_revision as u64);
     let decode = || CachedObject::decode(&resource.kind, value.clone(), kv.mod_revision as u64);
-    debug_assert!(
-        own.is_none() || decode().is_ok_and(|read| read.is_stored_as(&value)),
-        "other servers would read {value:?} differently"
-    );
+    if cfg!(quick_build) && own.is_some() {
+        let is_same = decode().is_ok_and(|read| read.is_stored_as(&value));
+        assert!(is_same, "other servers would read {value:?} differently");
+    }
     match own.map_or_else(decode, Ok) {
         Ok(mut object) => {
             resource.pack(&mut object, &key, &snapshot.objects);

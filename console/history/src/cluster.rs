@@ -8,7 +8,7 @@ use balsa_machinery::history::{Change, ChangeList, GROUP, Subject};
 use futures::AsyncBufRead;
 use http::Method;
 use jiff::Timestamp;
-use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube_client::config::{KubeConfigOptions, Kubeconfig};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -38,7 +38,7 @@ pub struct ClusterFlags {
 
 #[derive(Clone)]
 pub struct Cluster {
-    client: kube::Client,
+    client: kube_client::Client,
     pub namespace: String,
     /// Objects are read as they were at this moment.
     pub at: Option<Moment>,
@@ -77,7 +77,8 @@ impl ClusterFlags {
     pub async fn connect(&self) -> Result<Cluster> {
         let kubeconfig = self.read().context("read the kubeconfig (set KUBECONFIG, or give --kubeconfig)")?;
         let mut config =
-            kube::Config::from_custom_kubeconfig(kubeconfig.clone(), &KubeConfigOptions::default()).await?;
+            kube_client::Config::from_custom_kubeconfig(kubeconfig.clone(), &KubeConfigOptions::default())
+                .await?;
         // Its retries would hide an unavailable API, such as that of metrics, for minutes.
         config.default_retry = false;
         Ok(Cluster {
@@ -235,14 +236,14 @@ fn is_history(path: &str) -> bool {
     path.starts_with(&format!("/apis/{GROUP}/"))
 }
 
-fn failure(error: kube::Error, path: &str) -> anyhow::Error {
+fn failure(error: kube_client::Error, path: &str) -> anyhow::Error {
     match error {
-        kube::Error::Api(status) if status.code == 404 && is_history(path) => Refusal {
+        kube_client::Error::Api(status) if status.code == 404 && is_history(path) => Refusal {
             code: 404,
             message: "this API server has no history: it needs Balsa 0.2 or later".to_owned(),
         }
         .into(),
-        kube::Error::Api(status) => Refusal { code: status.code, message: status.message }.into(),
+        kube_client::Error::Api(status) => Refusal { code: status.code, message: status.message }.into(),
         error => anyhow::Error::from(error).context("reach the API server"),
     }
 }
@@ -253,7 +254,7 @@ pub fn code_of(error: &anyhow::Error) -> Option<u16> {
 }
 
 pub fn is_unreachable(error: &anyhow::Error) -> bool {
-    error.is::<kube::Error>() || error.is::<tokio::time::error::Elapsed>()
+    error.is::<kube_client::Error>() || error.is::<tokio::time::error::Elapsed>()
 }
 
 /// Turns a response with one of the codes into `None`.

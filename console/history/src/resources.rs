@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use anyhow::{Context, Result, bail};
 use balsa_machinery::history::Subject;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
-use kube::core::Selector;
+use kube_core::Selector;
 use serde_json::{Value, json};
 
 use crate::cluster::{self, Cluster};

@@ -38,7 +38,7 @@ pub mod servers;
 pub fn balsactl() -> &'static str {
     static PROGRAM: LazyLock<String> = LazyLock::new(|| {
         let program = std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("balsactl");
-        assert!(program.exists(), "run `./dev test`, or first `cargo build --profile test --bin balsactl`");
+        assert!(program.exists(), "run `./dev test`, or first `cargo build --bin balsactl`");
         program.display().to_string()
     });
     &PROGRAM

@@ -13,7 +13,7 @@ use super::Machine;
 /// A failed test prints this many lines of each log.
 const TAIL_LINES: usize = 25;
 
-/// Held while a test runs: two clusters at once would starve each other.
+/// Under `cargo test`, a cluster for each thread would starve all of them. `./dev test` gives each test a process, and overlaps them.
 static TURN: Mutex<()> = Mutex::new(());
 
 pub struct Site {

@@ -1,0 +1,22 @@
+#!/bin/bash
+# Runs `./dev up` on the built binaries, and then the commands that it prints. It follows tests/assertions.sh.
+# The working directory has copies of dev, dev.d and examples. INTRO and WORKLOAD are patterns of the expected output.
+export CARGO_TARGET_DIR=$PWD/target BALSA_DATA_DIR=$PWD/data
+./dev up >log 2>&1 &
+server=$!
+trap 'cat log; kill $server 2>/dev/null; [ ! -d data ] || ./dev down --wipe' EXIT
+eventually 0 'Ctrl-C stops' cat log
+says "$INTRO.*Three things to try" cat log
+grep '^    ' log >examples.sh
+says "successfully rolled out.*$WORKLOAD.*scaled by .*replicas: 3 → 2.*/registry/deployments/default/hello.*revision [0-9]+" bash -e examples.sh
+
+if [ -d data ]; then
+  refuses 'port 6443 is in use' ./dev up
+  refuses 'namespaces cannot be created here.*leave out --node-name' setpriv --bounding-set=-sys_admin ./dev up --node-name other
+else
+  refuses 'containers need root.*leave out --node-name' ./dev up --node-name other
+fi
+kill $server
+wait $server
+trap - EXIT
+[ ! -d data ] || says 'pods removed' ./dev down --wipe
