@@ -1,8 +1,8 @@
 //! A starting member that has no data yet finds its ids here.
 //!
 //! A member of a new cluster computes it from its flags; one that joins asks the members that run, over the page
-//! `/members` of their peer ports, and goes on only if they know it under its URLs. Source: etcd v3.6
-//! `etcdserver/bootstrap.go` and `etcdserver/cluster_util.go`.
+//! `/members` of their peer ports, and goes on only if they know it under its URLs. Either is refused if a member that
+//! answers knows that it has served before. Source: etcd v3.6 `etcdserver/bootstrap.go` and `etcdserver/cluster_util.go`.
 
 use std::collections::BTreeMap;
 
@@ -79,30 +79,35 @@ pub enum JoinError {
 
 /// Cluster id and member id of a member that starts without data.
 pub async fn place(config: &Config, connector: &Connector) -> Result<(u64, u64), JoinError> {
-    let running = match ask_all(&others(config), connector).await {
-        Some((url, _)) if is_etcd(&url, connector).await => return Err(JoinError::Etcd(url.to_string())),
-        answer => answer.map(|(_, running)| running),
-    };
-    if config.joins_existing_cluster {
-        let mut found = find(config, running.as_ref().ok_or(JoinError::NobodyAnswers)?);
-        // The member that answered first may not have applied the addition yet.
-        for url in others(config) {
-            if found.is_err()
-                && let Ok(running) = ask(&url, connector).await
-            {
-                found = find(config, &running).or(found);
-            }
-        }
-        return found;
-    }
-    let (cluster_id, member_id) = (config.cluster_id(), config.own_id());
-    match running {
-        Some(running) if running.cluster_id == cluster_id && has_served(&running, member_id) => {
-            Err(JoinError::AlreadyBootstrapped(member_id))
-        }
+    let urls = others(config);
+    let answers = futures::future::try_join_all(urls.iter().map(|url| ask_store(url, connector))).await?;
+    let answers: Vec<RunningCluster> = answers.into_iter().flatten().collect();
+    choose(config, &answers)
+}
+
+/// Every answer counts, because a member that lags may not have applied this member's addition or its first start.
+fn choose(config: &Config, answers: &[RunningCluster]) -> Result<(u64, u64), JoinError> {
+    let unused = |(cluster_id, member_id): (u64, u64)| {
         // Another cluster behind these URLs refuses our messages, and its own members speak up.
-        Some(_) | None => Ok((cluster_id, member_id)),
+        let mut own_cluster = answers.iter().filter(|running| running.cluster_id == cluster_id);
+        if own_cluster.any(|running| has_served(running, member_id)) {
+            return Err(JoinError::AlreadyBootstrapped(member_id));
+        }
+        Ok((cluster_id, member_id))
+    };
+    if !config.joins_existing_cluster {
+        return unused((config.cluster_id(), config.own_id()));
     }
+    // A member that lags may still list this member's predecessor under the same URLs.
+    let mut refusal = JoinError::NobodyAnswers;
+    for running in answers {
+        match find(config, running).and_then(unused) {
+            Ok(ids) => return Ok(ids),
+            Err(_) if matches!(refusal, JoinError::AlreadyBootstrapped(_)) => {}
+            Err(error) => refusal = error,
+        }
+    }
+    Err(refusal)
 }
 
 fn others(config: &Config) -> Vec<Url> {
@@ -169,21 +174,16 @@ fn sorted(urls: impl Iterator<Item = String>) -> Vec<String> {
     urls
 }
 
-/// Returns the first answer, and the member that gave it. The others are not waited for.
-async fn ask_all(urls: &[Url], connector: &Connector) -> Option<(Url, RunningCluster)> {
-    let asked = urls.iter().map(|url| {
-        Box::pin(async move {
-            let running = ask(url, connector).await.inspect_err(|error| {
-                tracing::info!(%url, error, "a member of the cluster cannot be asked");
-            })?;
-            Ok::<_, String>((url.clone(), running))
-        })
-    });
-    let asked: Vec<_> = asked.collect();
-    if asked.is_empty() {
-        return None;
+/// Returns `None` if the member at `url` does not answer, and an error if it is an etcd.
+async fn ask_store(url: &Url, connector: &Connector) -> Result<Option<RunningCluster>, JoinError> {
+    match ask(url, connector).await {
+        Ok(_) if is_etcd(url, connector).await => Err(JoinError::Etcd(url.to_string())),
+        Ok(running) => Ok(Some(running)),
+        Err(error) => {
+            tracing::info!(%url, error, "a member of the cluster cannot be asked");
+            Ok(None)
+        }
     }
-    futures::future::select_ok(asked).await.ok().map(|(answer, _)| answer)
 }
 
 async fn ask(url: &Url, connector: &Connector) -> Result<RunningCluster, String> {
@@ -263,6 +263,35 @@ mod tests {
         );
         let other = find(&config(flags), &running(&["http://a:1", "http://b:1"]));
         assert!(matches!(other, Err(JoinError::Unmatched { .. })), "{other:?}");
+    }
+
+    #[test]
+    fn a_member_that_has_served_is_refused_if_any_answer_says_so() {
+        let new = config("a=http://a:1,b=http://b:1");
+        let existing = Config { joins_existing_cluster: true, ..new.clone() };
+        let mut lagging =
+            RunningCluster { cluster_id: new.cluster_id(), ..running(&["http://a:1", "http://b:1"]) };
+        lagging.members[1].id = new.own_id();
+        let mut current = lagging.clone();
+        current.members[1].client_urls = vec!["http://b:2".to_owned()];
+        for config in [&new, &existing] {
+            assert_eq!(choose(config, &[lagging.clone()]), Ok((new.cluster_id(), new.own_id())));
+            for answers in [[lagging.clone(), current.clone()], [current.clone(), lagging.clone()]] {
+                assert_eq!(choose(config, &answers), Err(JoinError::AlreadyBootstrapped(new.own_id())));
+            }
+        }
+    }
+
+    #[test]
+    fn a_member_that_was_added_again_joins_although_an_answer_lists_its_predecessor() {
+        let config = Config { joins_existing_cluster: true, ..config("a=http://a:1,b=http://b:1") };
+        let mut lagging = running(&["http://a:1", "http://b:1"]);
+        let mut current = lagging.clone();
+        lagging.members[1].client_urls = vec!["http://b:2".to_owned()];
+        current.members[1].id = 9;
+        for answers in [[lagging.clone(), current.clone()], [current, lagging]] {
+            assert_eq!(choose(&config, &answers), Ok((7, 9)));
+        }
     }
 
     #[test]

@@ -307,8 +307,11 @@ fn a_member_that_lost_its_disk_does_not_pretend() {
         })
         .await;
     });
-    let refused = cluster.restart_with(wiped, |_| {}).unwrap_err();
-    assert!(refused.contains("has already been bootstrapped"), "{refused}");
+    for joins in [false, true] {
+        let refused =
+            cluster.restart_with(wiped, |config| config.joins_existing_cluster = joins).unwrap_err();
+        assert!(refused.contains("has already been bootstrapped"), "{refused}");
+    }
 }
 
 #[test]
