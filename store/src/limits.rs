@@ -230,6 +230,16 @@ pub const FOREIGN_PEER_INTERVAL: Duration = Duration::from_secs(2);
 /// A read barrier that takes longer is counted as slow (etcd's time until it asks again).
 pub const SLOW_READ_BARRIER: Duration = Duration::from_millis(500);
 
+/// Between two exchanges of marks with a member, unless a leader has news. It bounds how long a member that knows of a
+/// rollback stays unheard after a partition has healed.
+pub(crate) const MARK_EXCHANGE_INTERVAL: Duration = Duration::from_secs(4);
+
+/// Between two writes of changed marks to the page cache. A killed process forgets the acknowledgements of this long.
+pub(crate) const MARK_WRITE_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Between two syncs of changed marks. A power cut forgets the acknowledgements of this long.
+pub(crate) const MARK_SYNC_INTERVAL: Duration = Duration::from_secs(1);
+
 /// How long a member waits for a page of another one.
 pub const PEER_PAGE_TIMEOUT: Duration = Duration::from_secs(2);
 

@@ -34,6 +34,7 @@ pub mod raft_thread;
 pub mod read_index;
 pub mod reply_wire;
 pub mod retention;
+pub(crate) mod rollback;
 pub mod runtime;
 pub mod runtime_watch;
 pub mod snapshot;

@@ -9,14 +9,15 @@ use balsa_wire::store::peer_server::Peer;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use openraft::Snapshot;
-use openraft::raft::AppendEntriesRequest;
+use openraft::raft::{AppendEntriesRequest, VoteResponse};
 use std::sync::Arc;
 use std::time::Instant;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Extensions, Request, Response, Status, Streaming};
 
 use super::raft::{Raft, RaftConsensus};
+use super::rollback::guard::{Claim, Guard};
 use super::snapshot::{SnapshotFiles, SnapshotRoot};
-use super::types::TypeConfig;
+use super::types::{LogId, TypeConfig, Vote};
 use super::{Consensus, peer_traffic, read_index, reply_wire, snapshot_stream, wire};
 use crate::cluster::level;
 use crate::error::Error;
@@ -52,25 +53,66 @@ fn stopped(error: impl std::error::Error) -> Status {
 impl PeerService {
     async fn receive_snapshot(
         &self,
+        claim: Claim,
         mut parts: Streaming<pb::SnapshotPart>,
     ) -> Result<Response<pb::InstallSnapshotResponse>, Status> {
+        let commitment = self.guard().admit(claim).await?;
         let InstallMetrics { under_way, fsync_seconds, save_seconds } = &self.metrics.installs;
         let refused = |error: snapshot_stream::ReceiveError| Status::aborted(error.to_string());
         let header = snapshot_stream::receive_header(&mut parts).await.map_err(refused)?;
         if let Err(too_new) = level::check(header.level) {
-            self.consensus.refuse(too_new);
+            self.consensus.refuse(too_new.to_string());
             return Err(Status::failed_precondition(too_new.to_string()));
         }
         let (vote, meta) = snapshot_stream::parse_header(header).map_err(refused)?;
+        self.guard().check_entries(&commitment, vote.leader_id, meta.last_log_id)?;
         let dir = self.snapshots.incoming().map_err(|error| refused(error.into()))?;
         let began = Instant::now();
         let syncing = snapshot_stream::receive_files(&mut parts, dir.path()).await.map_err(refused)?;
         save_seconds.observe(began.elapsed().as_secs_f64());
         fsync_seconds.observe(syncing.as_secs_f64());
+        self.guard().refuse_if_quarantined()?;
+        if let Some(last) = meta.last_log_id {
+            self.truncate_conflict(vote, last).await?;
+        }
         let snapshot = Snapshot { meta, snapshot: SnapshotFiles(Some(Arc::new(dir))) };
         let _held = under_way.held();
         let response = self.raft.install_full_snapshot(vote, snapshot).await.map_err(stopped)?;
         Ok(Response::new(pb::InstallSnapshotResponse { vote: Some(wire::vote_to(&response.vote)) }))
+    }
+
+    /// Removes an entry of an earlier leader at the index where a snapshot ends, as an append would.
+    ///
+    /// openraft would instead truncate all entries that this member does not know to be committed, before it installs the
+    /// snapshot. A crash in between would lose entries that the member has acknowledged, and lead to its quarantine.
+    async fn truncate_conflict(&self, vote: Vote, last: LogId) -> Result<(), Status> {
+        let conflicts = self
+            .raft
+            .with_raft_state(move |state| state.log_ids.get(last.index).is_some_and(|own| own < last));
+        if conflicts.await.map_err(stopped)? {
+            let probe = AppendEntriesRequest {
+                vote,
+                prev_log_id: Some(last),
+                entries: Vec::new(),
+                leader_commit: None,
+            };
+            self.raft.append_entries(probe).await.map_err(stopped)?;
+        }
+        Ok(())
+    }
+
+    /// The answer carries the mark of the candidate, whose own disk may be the one that went back.
+    async fn vote_answer(
+        &self,
+        candidate: u64,
+        response: VoteResponse<TypeConfig>,
+    ) -> Result<Response<pb::VoteResponse>, Status> {
+        let metadata = self.guard().metadata_for(candidate).await?;
+        Ok(Response::from_parts(metadata, wire::vote_response_to(&response), Extensions::default()))
+    }
+
+    fn guard(&self) -> &Guard {
+        self.consensus.guard()
     }
 
     /// The caller waits until it has applied `index`, so its appends must not be held.
@@ -81,6 +123,7 @@ impl PeerService {
     }
 
     fn must_lead(&self) -> Result<(), Status> {
+        self.guard().refuse_if_quarantined()?;
         if self.consensus.leadership().is_leader { Ok(()) } else { Err(Error::NotLeader.into()) }
     }
 }
@@ -90,27 +133,32 @@ impl Peer for PeerService {
     type StreamAppendStream = BoxStream<'static, Result<pb::AppendResponse, Status>>;
 
     async fn vote(&self, request: Request<pb::VoteRequest>) -> Result<Response<pb::VoteResponse>, Status> {
+        let claim = Claim::of_call(request.metadata());
+        self.guard().admit(claim).await?;
         let request = wire::vote_request_from(request.into_inner()).map_err(bad_message)?;
         let response = self.raft.vote(request).await.map_err(stopped)?;
-        Ok(Response::new(wire::vote_response_to(&response)))
+        self.vote_answer(claim.from, response).await
     }
 
     async fn pre_vote(
         &self,
         request: Request<pb::VoteRequest>,
     ) -> Result<Response<pb::VoteResponse>, Status> {
+        let claim = Claim::of_call(request.metadata());
+        self.guard().admit(claim).await?;
         let request = wire::vote_request_from(request.into_inner()).map_err(bad_message)?;
         let response = self.raft.pre_vote(request).await.map_err(stopped)?;
-        Ok(Response::new(wire::vote_response_to(&response)))
+        self.vote_answer(claim.from, response).await
     }
 
     async fn stream_append(
         &self,
         request: Request<Streaming<pb::AppendRequest>>,
     ) -> Result<Response<Self::StreamAppendStream>, Status> {
-        let answers = self.raft.stream_append(append_requests(request.into_inner()));
-        let answers = answers.map_ok(|result| wire::append_result_to(&result)).map_err(stopped);
-        Ok(Response::new(answers.boxed()))
+        let claim = Claim::of_call(request.metadata());
+        // The stream opens at once, and only its answers wait for the guard: the leader gives the opening one heartbeat interval.
+        let answers = answer_appends(self.raft.clone(), self.guard().clone(), claim, request.into_inner());
+        Ok(Response::new(futures::stream::once(answers).try_flatten().boxed()))
     }
 
     async fn install_snapshot(
@@ -121,7 +169,8 @@ impl Peer for PeerService {
         // The caller's stamp was checked. Its counters may not exist yet, so this creates them.
         let peer = peer.map(|id| self.metrics.peers.of(id));
         let (began, _held) = (Instant::now(), peer.as_ref().map(|peer| peer.snapshots_in.inflight.held()));
-        let outcome = self.receive_snapshot(request.into_inner()).await;
+        let claim = Claim::of_call(request.metadata());
+        let outcome = self.receive_snapshot(claim, request.into_inner()).await;
         if let Some(peer) = peer {
             peer.snapshots_in.ended(outcome.is_ok(), began.elapsed());
         }
@@ -132,6 +181,8 @@ impl Peer for PeerService {
         &self,
         request: Request<pb::TransferLeaderRequest>,
     ) -> Result<Response<pb::TransferLeaderResponse>, Status> {
+        let claim = Claim::of_call(request.metadata());
+        self.guard().admit(claim).await?;
         let request = wire::transfer_from(request.into_inner()).map_err(bad_message)?;
         let result = self.raft.handle_transfer_leader(request).await.map_err(stopped)?;
         let refused = result.err().map(|error| error.to_string()).unwrap_or_default();
@@ -196,6 +247,31 @@ impl Peer for PeerService {
         self.must_lead()?;
         Ok(Response::new(self.forwarded.change_members(request.into_inner()).await?))
     }
+}
+
+/// Passes the appends to raft, until the member is quarantined.
+async fn answer_appends(
+    raft: Raft,
+    guard: Guard,
+    claim: Claim,
+    requests: Streaming<pb::AppendRequest>,
+) -> Result<BoxStream<'static, Result<pb::AppendResponse, Status>>, Status> {
+    let commitment = guard.admit(claim).await?;
+    let checker = guard.clone();
+    let requests = append_requests(requests).take_while(move |request| {
+        let entries = request
+            .entries
+            .iter()
+            .map(|entry| entry.log_id)
+            .chain(request.prev_log_id)
+            .chain(request.leader_commit);
+        futures::future::ready(checker.check_entries(&commitment, request.vote.leader_id, entries).is_ok())
+    });
+    let answers = raft.stream_append(requests).map(move |result| {
+        guard.refuse_if_quarantined()?;
+        Ok(wire::append_result_to(&result.map_err(stopped)?))
+    });
+    Ok(answers.boxed())
 }
 
 /// Decodes the stream's requests, and ends the stream at the first unreadable one.

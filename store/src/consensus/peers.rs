@@ -28,6 +28,7 @@ use super::addresses::Addresses;
 use super::coalesce::Followers;
 use super::confirmations::Confirmations;
 use super::peer_traffic::Outbound;
+use super::rollback::guard::Guard;
 use super::tunnel::Tunnels;
 use super::{ConsensusHandle, MemberNode};
 use crate::cluster::MemberTable;
@@ -70,6 +71,7 @@ pub enum Lane {
 pub struct Peers {
     inner: Arc<Inner>,
     own_url: Option<MetadataValue<Ascii>>,
+    guard: Guard,
 }
 
 struct Inner {
@@ -119,12 +121,16 @@ impl Peers {
             followers,
             tunnels: Tunnels::default(),
         };
-        Peers { inner: Arc::new(inner), own_url: None }
+        Peers { inner: Arc::new(inner), own_url: None, guard: Guard::default() }
     }
 
     /// Names `own_url` in every call, so that the others find this member after a move.
     pub fn announcing(self, own_url: Option<&str>) -> Self {
         Peers { own_url: own_url.and_then(|url| url.parse().ok()), ..self }
+    }
+
+    pub(super) fn guarded_by(self, guard: Guard) -> Self {
+        Peers { guard, ..self }
     }
 
     /// The traffic counters for member `id`.
@@ -158,6 +164,14 @@ impl Peers {
 
     pub fn addresses(&self) -> Addresses {
         self.inner.addresses.clone()
+    }
+
+    pub(super) fn table(&self) -> Arc<MemberTable> {
+        self.inner.table.borrow().clone()
+    }
+
+    pub(super) fn guard(&self) -> &Guard {
+        &self.guard
     }
 
     pub(super) fn confirmations(&self) -> &Confirmations {

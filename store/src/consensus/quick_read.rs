@@ -83,7 +83,7 @@ async fn ask(routes: &Routes, id: u64, idle: &mut Option<LoneAppends>, vote: Vot
         Some(stream) => stream,
         // A stream would stay in the tunnel after the direct connection is back.
         None if routes.peers.tunnels().route(id).is_some() => return None,
-        None => LoneAppends::open(routes.client(Lane::Forward, id)?).await.ok()?,
+        None => LoneAppends::open(routes.client(Lane::Forward, id)?, routes.peers.guard(), id).await.ok()?,
     };
     let answer =
         stream.ask(AppendRequest { vote: Some(wire::vote_to(&vote)), ..Default::default() }).await.ok()?;

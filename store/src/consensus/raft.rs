@@ -22,13 +22,13 @@ use super::leader_stamp::LeaderStamp;
 use super::peers::{Client, Lane};
 use super::proposer::{CommandResult, Proposal};
 use super::read_index::Reader;
+use super::rollback::guard::Guard;
 use super::state_machine::StateMachine;
 use super::types::{LeaderId, LogId, TypeConfig};
 use super::{
     Answer, Consensus, Leadership, MemberNode, Members, PeerView, Progress, Reconfiguration, Routes, heir,
 };
 use crate::auth::Caller;
-use crate::cluster::level::TooNew;
 use crate::error::Error;
 use crate::host::watch;
 use crate::metrics::Metrics;
@@ -56,12 +56,13 @@ pub(super) struct Inner {
     /// Cancelled once this member knows that it was removed.
     pub removed: CancellationToken,
     /// The reason for a stop that raft did not cause. It is set before `stopped` is cancelled.
-    pub refusal: OnceLock<TooNew>,
+    pub refusal: OnceLock<String>,
 }
 
 impl RaftConsensus {
     /// Puts a command in the queue of the proposer. Refused when the queue is full.
     pub(super) fn enqueue(&self, command: Command) -> Result<Answer<CommandResult>, Error> {
+        self.guard().refuse_if_quarantined()?;
         let (reply, answer) = oneshot::channel();
         self.inner.proposals.try_send(Proposal { command, reply }).map_err(refused)?;
         Ok(answer)
@@ -83,8 +84,12 @@ impl RaftConsensus {
         }
     }
 
-    /// The member cannot take part any more: its program is too old for the cluster.
-    pub(super) fn refuse(&self, reason: TooNew) {
+    pub(super) fn guard(&self) -> &Guard {
+        self.inner.routes.peers.guard()
+    }
+
+    /// The member cannot take part any more: its program is too old for the cluster, or it is quarantined.
+    pub(super) fn refuse(&self, reason: String) {
         tracing::error!(%reason, "the member stops");
         self.inner.refusal.get_or_init(|| reason);
         self.inner.stopped.cancel();
@@ -137,6 +142,7 @@ impl Consensus for RaftConsensus {
     }
 
     fn submit_read(&self) -> Result<Answer<Result<u64, Error>>, Error> {
+        self.guard().refuse_if_quarantined()?;
         let (reader, answer) = oneshot::channel();
         self.inner.readers.try_send(reader).map_err(refused)?;
         Ok(answer)
@@ -238,7 +244,7 @@ impl Consensus for RaftConsensus {
 
     fn stop_reason(&self) -> String {
         if let Some(refusal) = self.inner.refusal.get() {
-            return refusal.to_string();
+            return refusal.clone();
         }
         match &self.inner.raft.metrics().borrow_watched().running_state {
             Ok(()) => "it was told to".to_owned(),

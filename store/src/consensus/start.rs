@@ -25,6 +25,9 @@ use super::proposer::Proposer;
 use super::raft::{Inner, Raft, RaftConsensus};
 use super::read_index::ReadRounds;
 use super::retention::Retention;
+use super::rollback::exchange::Exchange;
+use super::rollback::guard::Guard;
+use super::rollback::quarantine::Quarantine;
 use super::snapshot::SnapshotRoot;
 use super::state_machine::StateMachine;
 use super::transfers::Transfers;
@@ -107,6 +110,24 @@ impl Started {
         self.raft.inner.routes.clone()
     }
 
+    pub(crate) fn guard(&self) -> &Guard {
+        self.raft.guard()
+    }
+
+    pub(crate) fn mark_exchange(&self) -> Exchange {
+        let Inner { raft, routes, election_timeout, .. } = &*self.raft.inner;
+        Exchange { own_id: *raft.node_id(), routes: routes.clone(), election_timeout: *election_timeout }
+    }
+
+    /// Returns the task that stops consensus when the guard finds a loss.
+    pub(crate) fn enforce(
+        &self,
+        quarantine: Quarantine,
+        shutdown: CancellationToken,
+    ) -> impl Future<Output = ()> + use<> {
+        quarantine.run(self.raft.clone(), shutdown)
+    }
+
     /// Builds the service that the other members call.
     pub fn peer_service(&self, forwarded: impl Forwarded) -> PeerService {
         PeerService {
@@ -123,6 +144,18 @@ impl Started {
 /// on the clients' runtime, so that answering many clients wakes no other thread.
 pub async fn start(
     settings: Settings,
+    log: LogStore,
+    applier: Applier,
+    snapshots: SnapshotRoot,
+    tasks: Tasks,
+) -> Result<Started, StartError> {
+    start_guarded(settings, Guard::default(), log, applier, snapshots, tasks).await
+}
+
+/// [`start`] for a member that keeps marks. The caller runs the [`Exchange`] that opens the guard.
+pub(crate) async fn start_guarded(
+    settings: Settings,
+    guard: Guard,
     mut log: LogStore,
     applier: Applier,
     snapshots: SnapshotRoot,
@@ -138,7 +171,8 @@ pub async fn start(
         settings.election_timeout / 2,
         metrics.peers.clone(),
     )
-    .announcing(settings.own_url.as_deref());
+    .announcing(settings.own_url.as_deref())
+    .guarded_by(guard);
     if settings.is_witness {
         log.limit_cache(limits::WITNESS_LOG_CACHE_BYTES);
     }
@@ -165,6 +199,7 @@ pub async fn start(
     let raft = Raft::new(own_id, Arc::new(config), network, log, state_machine)
         .await
         .map_err(|error| StartError::Raft(error.to_string()))?;
+    peers.guard().attach(&raft);
     lead_alone(&raft, own_id).await?;
 
     let (leadership_sender, leadership) = watch::channel(Leadership::default());

@@ -22,11 +22,13 @@ use openraft::{OptionalSend, RPCTypes, RaftNetworkV2, Snapshot};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
-use tonic::{Code, Status, Streaming};
+use tonic::metadata::MetadataMap;
+use tonic::{Code, Extensions, Request, Response, Status, Streaming};
 
 use super::confirmations::Sent;
 use super::overdue::{Movement, Unanswered, end_overdue, while_moving};
 use super::peers::{Client, Lane, Peers, says_removed};
+use super::rollback::guard::{Claim, Guard};
 use super::snapshot::SnapshotFiles;
 use super::transfers::Transfers;
 use super::types::{LeaderId, TypeConfig, Vote};
@@ -91,9 +93,11 @@ pub(super) struct LoneAppends {
 }
 
 impl LoneAppends {
-    pub async fn open(mut client: Client) -> Result<Self, Status> {
+    pub async fn open(mut client: Client, guard: &Guard, target: u64) -> Result<Self, Status> {
+        let metadata = guard.metadata_for(target).await?;
         let (requests, receiver) = mpsc::channel(1);
-        let answers = client.stream_append(ReceiverStream::new(receiver)).await?.into_inner();
+        let answers =
+            client.stream_append(call_with(metadata, ReceiverStream::new(receiver))).await?.into_inner();
         Ok(LoneAppends { requests, answers })
     }
 
@@ -109,6 +113,20 @@ impl Link {
         self.peers.client(lane, self.target, &self.node).map_err(|error| Unreachable::new(&error))
     }
 
+    async fn metadata(&self) -> Result<MetadataMap, RpcError> {
+        self.peers.guard().metadata_for(self.target).await.map_err(|status| rpc_error(&status))
+    }
+
+    /// A vote counts only after the voter's mark of this member is checked.
+    async fn checked_vote(
+        &self,
+        answer: Response<pb::VoteResponse>,
+    ) -> Result<VoteResponse<TypeConfig>, RpcError> {
+        let claim = Claim::of_answer(self.target, answer.metadata());
+        self.peers.guard().admit(claim).await.map_err(|status| rpc_error(&status))?;
+        wire::vote_response_from(answer.into_inner()).map_err(network_error)
+    }
+
     fn failed(&self) {
         self.counts.send_failures.inc();
         self.counts.lost();
@@ -121,6 +139,7 @@ impl Link {
         ttl: Duration,
     ) -> AppendResult {
         self.peers.confirmations().note_commit(request.leader_commit);
+        self.peers.guard().note_commit(request.vote.leader_id, request.leader_commit);
         let sent = self.peers.confirmations().sending(request.vote.leader_id.term);
         let request = wire::append_to(&request);
         let kept = self.lone.take();
@@ -131,7 +150,7 @@ impl Link {
                 return Ok((answer, kept));
             }
             let client = self.client(Lane::Raft).map_err(|error| Status::unavailable(error.to_string()))?;
-            let mut fresh = LoneAppends::open(client).await?;
+            let mut fresh = LoneAppends::open(client, self.peers.guard(), self.target).await?;
             Ok((fresh.ask(request).await?, fresh))
         };
         let (answer, open) = self.bounded(RPCTypes::AppendEntries, ttl, exchange).await?;
@@ -146,7 +165,7 @@ impl Link {
         self.bounded(
             RPCTypes::AppendEntries,
             APPEND_ANSWER_TIMEOUT,
-            LoneAppends::open(self.client(Lane::Snapshot)?),
+            LoneAppends::open(self.client(Lane::Snapshot)?, self.peers.guard(), self.target),
         )
         .await
         .map(drop)
@@ -156,6 +175,11 @@ impl Link {
     fn note_answer(&self, answer: &AppendResult, sent: Sent) {
         if matches!(answer, Ok(Ok(_) | Err(StreamAppendError::Conflict(_)))) {
             self.peers.confirmations().note_answer(self.target, sent);
+        }
+        // A member that matches nothing yet has promised nothing, so it may still start again on an empty disk.
+        if let Ok(Ok(matched @ Some(_))) = answer {
+            let leader = LeaderId { term: sent.term, node_id: self.own_id };
+            self.peers.guard().note_synced(self.target, leader, *matched);
         }
     }
 
@@ -222,18 +246,24 @@ impl RaftNetworkV2<TypeConfig> for Link {
                 return Ok(futures::stream::iter([answer]).boxed());
             }
             let mut client = self.client(Lane::Raft)?;
+            let metadata = self.metadata().await?;
+            let guard = self.peers.guard().clone();
             let unanswered = Unanswered::default();
             let (stamps, mut stamped) = mpsc::unbounded_channel();
             let (due, confirmations) = (unanswered.clone(), self.peers.confirmations().clone());
             let requests = futures::stream::iter(std::iter::once(first).chain(second.flatten())).chain(input);
             let requests = self.peers.followers().clone().coalesce(self.target, requests);
-            let call = client.stream_append(requests.map(move |request| {
-                confirmations.note_commit(request.leader_commit);
-                due.sent();
-                // One stamp for each unanswered request, so the stream's window bounds them. The receiver ends with the stream.
-                let _ = stamps.send(confirmations.sending(request.vote.leader_id.term));
-                wire::append_to(&request)
-            }));
+            let call = client.stream_append(call_with(
+                metadata,
+                requests.map(move |request| {
+                    confirmations.note_commit(request.leader_commit);
+                    guard.note_commit(request.vote.leader_id, request.leader_commit);
+                    due.sent();
+                    // One stamp for each unanswered request, so the stream's window bounds them. The receiver ends with the stream.
+                    let _ = stamps.send(confirmations.sending(request.vote.leader_id.term));
+                    wire::append_to(&request)
+                }),
+            ));
             let answers = self.bounded(RPCTypes::AppendEntries, option.hard_ttl(), call).await?.into_inner();
             let answers = end_overdue(answers, unanswered, APPEND_ANSWER_TIMEOUT).map(append_answer);
             let noted = answers.inspect(move |answer| {
@@ -255,9 +285,15 @@ impl RaftNetworkV2<TypeConfig> for Link {
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let mut client = self.client(Lane::Raft)?;
-        let call = client.vote(wire::vote_request_to(&request));
-        let response = self.bounded(RPCTypes::Vote, option.hard_ttl(), call).await?;
-        wire::vote_response_from(response.into_inner()).map_err(network_error)
+        let call = client.vote(call_with(self.metadata().await?, wire::vote_request_to(&request)));
+        let answer = self.bounded(RPCTypes::Vote, option.hard_ttl(), call).await?;
+        let response = self.checked_vote(answer).await?;
+        // Before its first leader a cluster has nothing to lose, and no majority that could replace a member.
+        let has_formed = request.last_log_id.is_some_and(|last| last.index > 0);
+        if response.vote_granted && has_formed {
+            self.peers.guard().note_synced(self.target, request.vote.leader_id, None);
+        }
+        Ok(response)
     }
 
     async fn pre_vote(
@@ -266,9 +302,9 @@ impl RaftNetworkV2<TypeConfig> for Link {
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let mut client = self.client(Lane::Raft)?;
-        let call = client.pre_vote(wire::vote_request_to(&request));
-        let response = self.bounded(RPCTypes::Vote, option.hard_ttl(), call).await?;
-        wire::vote_response_from(response.into_inner()).map_err(network_error)
+        let call = client.pre_vote(call_with(self.metadata().await?, wire::vote_request_to(&request)));
+        let answer = self.bounded(RPCTypes::Vote, option.hard_ttl(), call).await?;
+        self.checked_vote(answer).await
     }
 
     async fn full_snapshot(
@@ -295,6 +331,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
         let SnapshotFiles(Some(dir)) = snapshot.snapshot else {
             return Err(NetworkError::from_string("the snapshot has no files to send").into());
         };
+        let metadata = self.metadata().await?;
         let transfer =
             self.transfers.begin(self.target, snapshot.meta.last_log_id.map_or(0, |log_id| log_id.index));
         let (began, snapshots) = (Instant::now(), &self.counts.snapshots_out);
@@ -304,7 +341,14 @@ impl RaftNetworkV2<TypeConfig> for Link {
         let moved = movement.clone();
         let parts = snapshot_stream::send(header, dir).inspect(move |_| moved.now());
         let answer = async {
-            self.noted(while_moving(client.install_snapshot(parts), &movement, option.hard_ttl()).await)
+            self.noted(
+                while_moving(
+                    client.install_snapshot(call_with(metadata, parts)),
+                    &movement,
+                    option.hard_ttl(),
+                )
+                .await,
+            )
         };
         let answer = tokio::select! {
             biased;
@@ -338,7 +382,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
         let mut client = self.client(Lane::Raft)?;
-        let call = client.transfer_leader(wire::transfer_to(&request));
+        let call = client.transfer_leader(call_with(self.metadata().await?, wire::transfer_to(&request)));
         let response = self.bounded(RPCTypes::TransferLeader, option.hard_ttl(), call).await?.into_inner();
         if response.refused.is_empty() {
             return Ok(Ok(()));
@@ -351,6 +395,10 @@ impl RaftNetworkV2<TypeConfig> for Link {
     fn backoff(&self) -> Option<Backoff> {
         Some(Backoff::new(std::iter::repeat(self.retry_interval)))
     }
+}
+
+fn call_with<T>(metadata: MetadataMap, message: T) -> Request<T> {
+    Request::from_parts(metadata, Extensions::default(), message)
 }
 
 fn append_answer(answer: Result<pb::AppendResponse, Status>) -> AppendResult {

@@ -57,6 +57,7 @@ impl Member {
         let check = StampCheck { cluster_id, member_id, table: mvcc.watch_members(), consensus, addresses };
         let tunnels = TunnelService { routes: self.started.routes(), shutdown: self.core.clone() };
         let inner = Routes::new(InterceptedService::new(server, check.clone()))
+            .add_service(InterceptedService::new(self.started.mark_exchange(), check.clone()))
             .add_service(InterceptedService::new(tunnels, check));
         Inbound { inner, peers: self.metrics.peers.clone() }
     }
@@ -180,6 +181,10 @@ impl Member {
     /// Tells the cluster what this member is, and again whenever its members need it. The first success also shows that there is
     /// a majority.
     pub async fn publish(&self, config: &Config) {
+        // A sole voter needs no answer to publish, but one of its learners may know that its disk went back.
+        if self.started.guard().cleared().await.is_err() {
+            return std::future::pending().await;
+        }
         let publisher = self.publisher(config);
         publisher.publish().await;
         self.tracker.spawn(publisher.run(self.core.clone()));

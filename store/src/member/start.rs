@@ -20,6 +20,9 @@ use crate::config::{self, Config, Url};
 use crate::consensus::log_store::{self, LogStore};
 use crate::consensus::peers::Dialer;
 use crate::consensus::raft_thread::RaftThread;
+use crate::consensus::rollback::guard::Guard;
+use crate::consensus::rollback::mark_file::MarkFile;
+use crate::consensus::rollback::quarantine::Quarantine;
 use crate::consensus::snapshot::SnapshotRoot;
 use crate::consensus::start::{Settings, Tasks};
 use crate::consensus::wal::{self, Disk, HostDisk};
@@ -88,19 +91,35 @@ impl Member {
         let dir = member_dir(config);
         let metrics = Arc::new(Metrics::new());
         let databases = TaskTracker::new();
+        let mark_file = MarkFile::new(log_disk.clone(), &dir);
+        let quarantine = Quarantine::new(log_disk.clone(), &dir, config, member_id);
+        let unusable = |source| StartError::DataDir { path: dir.clone(), source };
         let mut log = open_log(log_disk, &dir, (cluster_id, member_id), &metrics, databases.token())?;
         let pristine = log.is_pristine();
+        let is_forced = config.force_new_cluster && !pristine;
+        let quarantined = quarantine.load().map_err(unusable)?;
+        if let Some(message) = quarantined.clone().filter(|_| !is_forced) {
+            return Err(consensus::start::StartError::Raft(message).into());
+        }
+        if pristine {
+            mark_file.discard().map_err(unusable)?;
+        }
         let backend = open_state(databases.token())?;
         let options = apply_options(config.election_timeout);
         let (mut applier, mvcc, hub, lessor) = Applier::open(backend, options)?;
         let simple_tokens = SimpleTokens::new(config.access.token_ttl);
         applier.set_tokens(simple_tokens.clone());
-        let snapshots = SnapshotRoot::open(dir.join("snap"))
-            .map_err(|source| StartError::DataDir { path: dir.clone(), source })?;
+        let snapshots = SnapshotRoot::open(dir.join("snap")).map_err(unusable)?;
 
-        if config.force_new_cluster && !pristine {
+        if is_forced {
             let member = sole_member(config, member_id, &mvcc);
             consensus::sole_member::append(&mut log, member).await.map_err(StartError::ForceNewCluster)?;
+            if quarantined.is_some() {
+                tracing::warn!(
+                    "--force-new-cluster ends the quarantine: the cluster continues with this member's data"
+                );
+                quarantine.lift().map_err(unusable)?;
+            }
         }
 
         let (tracker, core, clients) =
@@ -128,13 +147,19 @@ impl Member {
             table: mvcc.watch_members(),
             removed: removed.clone(),
         };
+        let guard = Guard::closed(mark_file.load(), is_forced);
         let starting =
-            raft_thread.spawn(consensus::start::start(settings, log, applier, snapshots.clone(), tasks));
+            consensus::start::start_guarded(settings, guard.clone(), log, applier, snapshots.clone(), tasks);
+        let starting = raft_thread.spawn(starting);
         let ended = |error: JoinError| StartError::RaftStopped { reason: error.to_string() };
         let started = starting.await.map_err(ended)??;
         if pristine && !config.joins_existing_cluster {
             consensus::start::bootstrap(&started, initial_members(config)).await?;
         }
+
+        tracker.spawn(started.enforce(quarantine, core.clone()));
+        tracker.spawn(started.mark_exchange().run(core.clone()));
+        tracker.spawn(mark_file.run(guard, core.clone()));
 
         let consensus = started.consensus();
         let expiry = Revoker {

@@ -275,7 +275,7 @@ mod tests {
         let mut current = lagging.clone();
         current.members[1].client_urls = vec!["http://b:2".to_owned()];
         for config in [&new, &existing] {
-            assert_eq!(choose(config, &[lagging.clone()]), Ok((new.cluster_id(), new.own_id())));
+            assert_eq!(choose(config, std::slice::from_ref(&lagging)), Ok((new.cluster_id(), new.own_id())));
             for answers in [[lagging.clone(), current.clone()], [current.clone(), lagging.clone()]] {
                 assert_eq!(choose(config, &answers), Err(JoinError::AlreadyBootstrapped(new.own_id())));
             }

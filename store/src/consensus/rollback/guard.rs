@@ -1,0 +1,224 @@
+//! Holds the marks of the other members, and checks raft's calls in both directions.
+//!
+//! In: acknowledgements, granted votes, and the marks that other members send. Out: a mark in each of raft's calls, and the
+//! cause of a quarantine. Once there is a cause, every call is refused.
+
+use std::sync::{Arc, OnceLock};
+
+use openraft::async_runtime::watch::WatchReceiver;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
+use tonic::Status;
+use tonic::metadata::MetadataMap;
+
+use super::mark::{Commitment, Mark, Marks, OwnLog};
+use crate::cluster::MemberTable;
+use crate::consensus::peer_traffic;
+use crate::consensus::raft::Raft;
+use crate::consensus::types::{LeaderId, LogId};
+use crate::error::Error;
+
+/// The sender's mark of the receiver, in the metadata of a call or of the answer to a vote request.
+const MARK_KEY: &str = "balsa-mark";
+
+/// Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Guard {
+    inner: Arc<Inner>,
+}
+
+#[derive(Default)]
+struct Inner {
+    marks: Mutex<Marks>,
+    changed: Notify,
+    /// Set once raft has started. Raft's network holds the guard, so the guard exists first.
+    raft: OnceLock<Raft>,
+    /// This start has `--force-new-cluster`.
+    is_forced: bool,
+    /// Cancelled once every other member has been asked for its marks.
+    asked: CancellationToken,
+    cause: OnceLock<String>,
+    /// Cancelled once `cause` is set.
+    quarantined: CancellationToken,
+}
+
+/// What another member says about this one.
+#[derive(Clone, Copy)]
+pub(crate) struct Claim {
+    pub from: u64,
+    pub mark: Option<Mark>,
+}
+
+impl Claim {
+    pub(crate) fn of_call(metadata: &MetadataMap) -> Claim {
+        Claim::of_answer(peer_traffic::caller(metadata.as_ref()).unwrap_or_default(), metadata)
+    }
+
+    pub(crate) fn of_answer(from: u64, metadata: &MetadataMap) -> Claim {
+        Claim { from, mark: metadata.get(MARK_KEY).and_then(|mark| Mark::parse(mark.to_str().ok()?)) }
+    }
+}
+
+/// A guard without an exchange, which therefore holds back no call.
+impl Default for Guard {
+    fn default() -> Guard {
+        let guard = Guard { inner: Arc::default() };
+        guard.open();
+        guard
+    }
+}
+
+impl Guard {
+    /// Holds back raft's calls until [`Self::open`].
+    pub(crate) fn closed(marks: Marks, is_forced: bool) -> Guard {
+        Guard { inner: Arc::new(Inner { marks: Mutex::new(marks), is_forced, ..Inner::default() }) }
+    }
+
+    pub(super) fn open(&self) {
+        self.inner.asked.cancel();
+    }
+
+    pub(crate) fn attach(&self, raft: &Raft) {
+        self.inner.raft.get_or_init(|| raft.clone());
+    }
+
+    pub(crate) fn refuse_if_quarantined(&self) -> Result<(), Error> {
+        if self.inner.cause.get().is_some() { Err(Error::Stopped) } else { Ok(()) }
+    }
+
+    /// Waits until the other members have been asked, and fails if this member is quarantined.
+    pub(crate) async fn cleared(&self) -> Result<(), Error> {
+        self.inner.asked.cancelled().await;
+        self.refuse_if_quarantined()
+    }
+
+    /// Call this before an incoming call reaches raft.
+    pub(crate) async fn admit(&self, claim: Claim) -> Result<Commitment, Status> {
+        let commitment = self.check(claim).await?;
+        self.cleared().await?;
+        Ok(commitment)
+    }
+
+    /// Call this before a call of raft, or an answer to a vote request, leaves. Returns its metadata.
+    pub(crate) async fn metadata_for(&self, target: u64) -> Result<MetadataMap, Status> {
+        self.cleared().await?;
+        let mut metadata = MetadataMap::new();
+        if let Some(mark) = self.inner.marks.lock().get(&target) {
+            metadata.insert(MARK_KEY, mark.to_string().parse().expect("a mark is ASCII"));
+        }
+        Ok(metadata)
+    }
+
+    /// Quarantines this member if the claim proves a loss.
+    ///
+    /// Raft's state in memory is never behind what this member has acknowledged, also during the install of a snapshot.
+    pub(super) async fn check(&self, Claim { from, mark }: Claim) -> Result<Commitment, Status> {
+        let looked = self.raft()?.with_raft_state(move |state| {
+            let vote = state.vote_ref().leader_id;
+            let id_at = |index| state.log_ids.get(index);
+            let own = OwnLog { vote, purged: state.log_ids.purged().copied(), id_at: &id_at };
+            let is_member = state.membership_state.effective().membership().get_node(&from).is_some();
+            let commitment = Commitment { vote, committed: state.local_committed().copied() };
+            (is_member, mark.and_then(|mark| mark.loss(&own)), commitment)
+        });
+        let (is_member, loss, commitment) = looked.await.map_err(|_| Error::Stopped)?;
+        // The operator chose this disk, however old it is. The table may not list the former members as removed yet.
+        if self.inner.is_forced && !is_member {
+            return Err(Error::MemberNotFound.into());
+        }
+        if let Some(loss) = loss {
+            self.quarantine(format!(
+                "its data directory is empty or older than it was: member {from:x} knows that it had stored {loss}, which is missing"
+            ));
+        }
+        self.refuse_if_quarantined()?;
+        Ok(commitment)
+    }
+
+    /// Quarantines this member if one of the leader's `entries` contradicts what this member has committed. openraft assumes
+    /// that committed entries match, and would continue with a state that differs from the leader's.
+    pub(crate) fn check_entries(
+        &self,
+        commitment: &Commitment,
+        leader: LeaderId,
+        entries: impl IntoIterator<Item = LogId>,
+    ) -> Result<(), Error> {
+        if let Some(own) = entries.into_iter().find_map(|entry| commitment.contradicted_by(leader, entry)) {
+            self.quarantine(format!(
+                "the leader {:x} lacks log entry {} of term {}, which this member has committed; other members have lost data, so this \
+                 data directory may hold the only copy of acknowledged writes",
+                leader.node_id, own.index, own.leader_id.term
+            ));
+        }
+        self.refuse_if_quarantined()
+    }
+
+    /// Records that `member` has synced its vote for `leader`, and that leader's log up to `matched`.
+    pub(crate) fn note_synced(&self, member: u64, leader: LeaderId, matched: Option<LogId>) {
+        self.merge(member, Mark { leader, matched, committed: None });
+    }
+
+    /// Records the commit that this member announces as `leader`.
+    pub(crate) fn note_commit(&self, leader: LeaderId, commit: Option<LogId>) {
+        for mark in self.inner.marks.lock().values_mut() {
+            self.update(mark, |mark| mark.with_commit(leader, commit));
+        }
+    }
+
+    pub(super) fn merge(&self, member: u64, news: Mark) {
+        let mut marks = self.inner.marks.lock();
+        match marks.get_mut(&member) {
+            Some(mark) => self.update(mark, |mark| mark.merged(news)),
+            None => {
+                marks.insert(member, news);
+                self.inner.changed.notify_one();
+            }
+        }
+    }
+
+    pub(super) fn forget_removed(&self, table: &MemberTable) {
+        self.inner.marks.lock().retain(|member, _| !table.is_removed(*member));
+    }
+
+    pub(super) fn marks(&self) -> Marks {
+        self.inner.marks.lock().clone()
+    }
+
+    /// This member's mark of itself while it leads. The followers cannot infer it, because they get entries before the leader
+    /// has synced them.
+    pub(super) fn own_mark(&self) -> Option<Mark> {
+        let metrics = self.raft().ok()?.metrics();
+        let now = metrics.borrow_watched();
+        let leader = now.vote.leader_id;
+        let synced = now.replication.as_ref()?.get(&now.id)?.filter(|synced| synced.leader_id == leader)?;
+        Some(Mark { leader, matched: Some(synced), committed: None }.with_commit(leader, now.local_committed))
+    }
+
+    /// Returns once a mark has changed since the last call. Only one task may wait here.
+    pub(super) async fn changed(&self) {
+        self.inner.changed.notified().await;
+    }
+
+    /// Returns the cause once this member is quarantined.
+    pub(super) async fn until_quarantined(&self) -> &str {
+        self.inner.quarantined.cancelled().await;
+        self.inner.cause.get().expect("the cause is set first")
+    }
+
+    pub(super) fn raft(&self) -> Result<&Raft, Error> {
+        self.inner.raft.get().ok_or(Error::NoLeader)
+    }
+
+    fn update(&self, mark: &mut Mark, change: impl FnOnce(Mark) -> Mark) {
+        let new = change(*mark);
+        if std::mem::replace(mark, new) != new {
+            self.inner.changed.notify_one();
+        }
+    }
+
+    fn quarantine(&self, cause: String) {
+        self.inner.cause.get_or_init(|| cause);
+        self.inner.quarantined.cancel();
+    }
+}

@@ -1,0 +1,106 @@
+//! Stops a member whose disk cannot be trusted, and keeps it from starting again.
+//!
+//! The file `<data-dir>/member/quarantine` holds the cause. It is synced before the member stops, because the member that knew
+//! of the loss may be gone at the next start.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use tokio_util::sync::CancellationToken;
+
+use crate::config::Config;
+use crate::consensus::Consensus;
+use crate::consensus::raft::RaftConsensus;
+use crate::consensus::wal::Disk;
+use crate::host;
+
+pub(crate) const FILE: &str = "quarantine";
+
+#[derive(Clone)]
+pub(crate) struct Quarantine {
+    disk: Arc<dyn Disk>,
+    member_dir: PathBuf,
+    /// Tells the operator how to replace this member.
+    advice: String,
+}
+
+impl Quarantine {
+    pub(crate) fn new(disk: Arc<dyn Disk>, member_dir: &Path, config: &Config, member_id: u64) -> Quarantine {
+        Quarantine { disk, member_dir: member_dir.to_owned(), advice: advice(member_dir, config, member_id) }
+    }
+
+    /// Returns the error message for the operator, if the member was quarantined in an earlier run.
+    pub(crate) fn load(&self) -> io::Result<Option<String>> {
+        let bytes = match self.disk.open(&self.path()) {
+            Ok(file) => file.read_all()?,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            Err(error) => return Err(error),
+        };
+        // A crash may have left the file without its text.
+        let cause = str::from_utf8(&bytes).unwrap_or_default().trim_matches(['\0', '\n']);
+        Ok(Some(self.message(if cause.is_empty() { "it has lost data" } else { cause })))
+    }
+
+    /// Ends the quarantine. Call it only once the log makes this member the only voter.
+    pub(crate) fn lift(&self) -> io::Result<()> {
+        self.disk.remove(&self.path())?;
+        self.disk.sync_dir(&self.member_dir)
+    }
+
+    /// Waits until the guard has a cause, records it, and stops consensus. The guard refuses all calls meanwhile.
+    pub(crate) async fn run(self, consensus: RaftConsensus, shutdown: CancellationToken) {
+        let cause = tokio::select! {
+            biased;
+            cause = consensus.guard().until_quarantined() => cause,
+            () = shutdown.cancelled() => return,
+        };
+        if let Err(error) = self.save(cause).await {
+            tracing::error!(%error, "the quarantine cannot be recorded: do not start this member again");
+        }
+        consensus.refuse(self.message(cause));
+        consensus.shutdown().await;
+    }
+
+    async fn save(&self, cause: &str) -> io::Result<()> {
+        let this = self.clone();
+        let line = format!("{cause}\n");
+        let write = move || {
+            let file = this.disk.create(&this.path(), 0)?;
+            // The name alone is enough, and a full disk may have no room for the text.
+            this.disk.sync_dir(&this.member_dir)?;
+            file.write_all_at(line.as_bytes(), 0)?;
+            file.sync_data()
+        };
+        host::spawn_blocking(write).await.map_err(io::Error::other)??;
+        match self.disk.syncing() {
+            Some(syncing) => syncing.await,
+            None => Ok(()),
+        }
+    }
+
+    fn message(&self, cause: &str) -> String {
+        format!("this member is quarantined, because {cause}. {}", self.advice)
+    }
+
+    fn path(&self) -> PathBuf {
+        self.member_dir.join(FILE)
+    }
+}
+
+fn advice(member_dir: &Path, config: &Config, member_id: u64) -> String {
+    let urls = if config.advertise_peer_urls.is_empty() {
+        &config.initial_advertise_peer_urls
+    } else {
+        &config.advertise_peer_urls
+    };
+    let urls = urls.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+    let dir = member_dir.display();
+    let name = &config.name;
+    format!(
+        "To replace it, run `balsactl member remove {member_id:x}`, `mv {dir} {dir}.{member_id:x}` and \
+         `balsactl member add {name} --learner --peer-urls={urls}`; start it with --initial-cluster-state=existing and the \
+         --initial-cluster that was printed; then run `balsactl member promote NEW_ID`. If the other members have no majority, \
+         first stop them all, and start the one with the data to keep with --force-new-cluster"
+    )
+}
