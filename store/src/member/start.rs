@@ -121,6 +121,7 @@ impl Member {
                 quarantine.lift().map_err(unusable)?;
             }
         }
+        let forced_index = log.index().read().last().filter(|_| is_forced);
 
         let (tracker, core, clients) =
             (TaskTracker::new(), CancellationToken::new(), CancellationToken::new());
@@ -175,7 +176,7 @@ impl Member {
             election_timeout: config.election_timeout,
             removed: removed.clone(),
         };
-        tracker.spawn(steward.run(core.clone()));
+        tracker.spawn(run_steward(steward, forced_index, core.clone()));
         if let Some(connector) = probed_by {
             let (table, metrics) = (mvcc.watch_members(), metrics.peers.clone());
             let probe = Probe { own_id: member_id, table, connector, metrics };
@@ -223,6 +224,19 @@ impl Member {
         let rpc_stats = RpcStats::new(&config.serving);
         Ok(Member { started, shared, metrics, cors, rpc_stats, tracker, databases, core, clients, removed })
     }
+}
+
+/// After `--force-new-cluster`, the table lists the former members until the entry `forced_index` is applied. The steward would
+/// add them to raft again, and this member would then send its log to a cluster that may still be running.
+async fn run_steward(steward: Steward, forced_index: Option<u64>, shutdown: CancellationToken) {
+    if let Some(index) = forced_index {
+        let mut applied = steward.consensus.watch_applied();
+        let waited = shutdown.run_until_cancelled(applied.wait_for(|applied| *applied >= index)).await;
+        if !matches!(waited, Some(Ok(()))) {
+            return;
+        }
+    }
+    steward.run(shutdown).await;
 }
 
 /// Starts what looks after the state by itself.
