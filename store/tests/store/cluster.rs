@@ -4,6 +4,7 @@ mod closed_port;
 mod late_answers;
 mod membership;
 mod pages;
+mod rollback;
 mod sockets;
 mod tls;
 
