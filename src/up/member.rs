@@ -85,7 +85,9 @@ async fn serve(
     };
     tokio::select! {
         ended = &mut member => {
-            ended?;
+            if let Err(error) = ended {
+                return Err(quarantine_error(settings).await.unwrap_or_else(|| error.into()));
+            }
             Ok(if stop.is_cancelled() { Ending::Stopped } else { Ending::Removed })
         }
         Some(done) = work => {
@@ -94,6 +96,16 @@ async fn serve(
             done.map(|()| Ending::Done)
         }
     }
+}
+
+/// The store's own error names the commands for a standalone member, which do not apply to a machine.
+async fn quarantine_error(Settings { layout, state, .. }: &Settings) -> Option<anyhow::Error> {
+    let cause = tokio::fs::read_to_string(layout.member_dir().join("quarantine")).await.ok()?;
+    let cause = cause.lines().next().unwrap_or("it has lost data");
+    let name = &state.identity.name;
+    Some(anyhow!(
+        "this machine's store member is quarantined, because {cause}: run balsa node remove {name} on a control plane and join again, or balsa recover on the member with the data to keep if the store has no majority"
+    ))
 }
 
 fn has_data(layout: &Layout) -> Result<bool> {
