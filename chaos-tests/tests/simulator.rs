@@ -61,6 +61,15 @@ fn the_same_seed_gives_the_same_trace() {
     }
 }
 
+/// The short form of the sweeps over seeds.
+#[test]
+fn one_seed_holds_and_gives_the_same_trace_again() {
+    let played = || check(&Options { keep_trace: true, ..options(1) }).trace;
+    let first = played();
+    assert!(first.lines().count() > 1_000, "hardly anything happened");
+    assert!(first == played(), "the traces differ");
+}
+
 #[test]
 fn every_property_holds() {
     let mut looked_at = BTreeSet::new();

@@ -1,11 +1,14 @@
 //! The SHA-256 of a file. Of a binary, it tells two builds of one version apart.
 
 use std::fmt;
+use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 
 use anyhow::{Context, Result};
+use aws_lc_rs::digest::{self, SHA256};
 use serde::{Deserialize, Serialize};
-use sha2::{Digest as _, Sha256};
+
+const READ_BYTES: usize = 256 * 1024;
 
 /// Always 64 hex digits, so it is safe as a file name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -16,12 +19,20 @@ impl Digest {
     #[expect(clippy::disallowed_methods, reason = "runs on a blocking thread")]
     pub async fn of(path: &Path) -> Result<Self> {
         let owned = path.to_owned();
-        let hashed = tokio::task::spawn_blocking(move || {
-            let mut hasher = Sha256::new();
-            std::io::copy(&mut std::fs::File::open(owned)?, &mut hasher)
-                .map(|_| Self(format!("{:x}", hasher.finalize())))
-        });
+        let hashed = tokio::task::spawn_blocking(move || Self::of_file(std::fs::File::open(owned)?));
         hashed.await?.with_context(|| format!("read {}", path.display()))
+    }
+
+    /// aws-lc has assembly for processors without SHA instructions too, which `sha2` lacks.
+    fn of_file(file: std::fs::File) -> io::Result<Self> {
+        let mut reader = BufReader::with_capacity(READ_BYTES, file);
+        let mut hasher = digest::Context::new(&SHA256);
+        while let chunk @ [_, ..] = reader.fill_buf()? {
+            hasher.update(chunk);
+            let length = chunk.len();
+            reader.consume(length);
+        }
+        Ok(Self(data_encoding::HEXLOWER.encode(hasher.finish().as_ref())))
     }
 }
 

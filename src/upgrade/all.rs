@@ -115,7 +115,7 @@ impl Rollout<'_> {
 
     async fn offer(&self) -> Result<Offer> {
         let Upgrade { programs, state, .. } = self.upgrade;
-        let _files = programs.lock_patiently().await?;
+        let _files = programs.lock_patiently(self.upgrade.timeout).await?;
         let program = programs.keep(OWN_PROGRAM.as_ref()).await?;
         Ok(Offer {
             size_bytes: tokio::fs::metadata(programs.path(&program)).await?.len(),

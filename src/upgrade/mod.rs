@@ -132,7 +132,7 @@ async fn keep_running(layout: &Layout) -> Result<()> {
         return Ok(());
     }
     let programs = Programs::of(layout);
-    let _files = programs.lock_patiently().await?;
+    let _files = programs.lock_patiently(GRACE).await?;
     steps::keep_first(&programs, &process).await
 }
 

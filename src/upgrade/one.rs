@@ -64,7 +64,7 @@ pub async fn run_offline(Upgrade { layout, state, programs, goal, .. }: &Upgrade
 async fn change(upgrade: &Upgrade, process: &Process, lock: Option<&ClusterLock<'_>>) -> Result<()> {
     let Upgrade { layout, state, programs, goal, .. } = upgrade;
     let name = &state.identity.name;
-    let _files = programs.lock_patiently().await?;
+    let _files = programs.lock_patiently(upgrade.timeout).await?;
     let selection = programs.selection()?;
     let is_back = *goal == Goal::Back && selection.has_gone_back;
     // An interrupted command may have selected a program that the process has yet to start.

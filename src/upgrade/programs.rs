@@ -92,9 +92,9 @@ impl Programs {
             .map_err(|_| anyhow!("another balsa upgrade is changing this machine: wait for its end"))
     }
 
-    /// Waits for a machine that has just started and is still copying its program.
-    pub async fn lock_patiently(&self) -> Result<Flock<File>> {
-        crate::retry::retry(super::GRACE, async || self.lock()).await
+    /// Waits while the machine copies a program: after its first start, or on the order of an interrupted command.
+    pub async fn lock_patiently(&self, timeout: std::time::Duration) -> Result<Flock<File>> {
+        crate::retry::retry(timeout.max(super::GRACE), async || self.lock()).await
     }
 
     /// Holds a copy of the certificates during a trial run.

@@ -143,6 +143,7 @@ fn main() -> ExitCode {
         trial("node_limits_hold_and_a_full_disk_passes", limits::hold_and_a_full_disk_passes),
         trial("exclusive_cpus_leave_the_shared_pool", devices::exclusive_cpus_leave_the_shared_pool),
         trial("packages_install_and_run", package::packages_install_and_run),
+        trial("the_tarball_runs", package::the_tarball_runs),
         trial("certificates_of_openssl_work_on_every_port", openssl_certs::work_on_every_port),
         trial("etcdctl_against_one_member", || store::etcdctl_against(1)),
         trial("etcdctl_against_three_members", || store::etcdctl_against(3)),

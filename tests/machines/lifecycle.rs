@@ -3,10 +3,7 @@
 use anyhow::{Context, Result, ensure};
 use balsa_lab::Network;
 
-use crate::harness::{self, Machine, says, until};
-
-/// These tests need no controllers and no containers.
-const API_ONLY: &str = "up --only store,apiserver,keeper";
+use crate::harness::{self, API_ONLY, Machine, says, until};
 
 #[test]
 fn a_boot_without_an_address_cuts_no_worker_off() -> Result<()> {

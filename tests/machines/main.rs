@@ -25,6 +25,7 @@ mod registries;
 mod replacement;
 mod roles;
 mod shared_config;
+mod short;
 mod tokens;
 mod upgrade;
 mod upgrade_older;

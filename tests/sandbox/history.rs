@@ -27,7 +27,16 @@ fn the_past_needs_both_rights() -> Result<()> {
 
 #[test]
 fn each_page_and_command_needs_exactly_its_rights() -> Result<()> {
-    run(include_str!("history/narrow_rights.sh"), "")
+    try_narrow_rights("get list watch create update patch delete patch/scale")
+}
+
+#[test]
+fn the_right_to_get_opens_only_its_pages_and_commands() -> Result<()> {
+    try_narrow_rights("get")
+}
+
+fn try_narrow_rights(rights: &str) -> Result<()> {
+    run(&format!("RIGHTS='{rights}'\n{}", include_str!("history/narrow_rights.sh")), "")
 }
 
 #[test]

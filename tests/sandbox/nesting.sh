@@ -36,7 +36,7 @@ for expression in "$(nested 240 '-(' 1 ')')" "$(nested 248 '[' 1 ']')" "$(nested
   rule='{"type": "object", "x-kubernetes-validations": [{"rule": "dyn('$expression') != null"}]}'
   name=rule$((++rules))
   says "$ANSWERED" definition $name "$rule"
-  [[ $output == *' 201' ]] || continue
+  [[ ${BASH_REMATCH[0]} == ' 201' ]] || continue
   accepted=$name
   eventually 0 ' 200$' send GET /apis/example.com/v1/$name json ''
   says "$ANSWERED" send POST /apis/example.com/v1/$name json '{"apiVersion": "example.com/v1", "kind": "Of'$name'", "metadata": {"name": "a"}}'

@@ -85,9 +85,18 @@ fn controllers_run_on_request() -> Result<()> {
 
 #[test]
 fn twenty_are_apart_and_the_next_removes_only_a_killed_one() -> Result<()> {
+    run_side_by_side(20)
+}
+
+#[test]
+fn two_are_apart_and_the_next_removes_only_a_killed_one() -> Result<()> {
+    run_side_by_side(2)
+}
+
+fn run_side_by_side(count: usize) -> Result<()> {
     let user = User::new()?;
     user.run("mkdir tmp/balsa-sandbox-notes")?;
-    let started = (0..20).map(|number| user.start(&number.to_string(), "exec balsa sandbox"));
+    let started = (0..count).map(|number| user.start(&number.to_string(), "exec balsa sandbox"));
     let mut sandboxes = started.collect::<Result<Vec<_>>>()?;
     for sandbox in &mut sandboxes {
         sandbox.wait_for_log("kubeconfig\n", PATIENCE)?;
@@ -98,9 +107,9 @@ fn twenty_are_apart_and_the_next_removes_only_a_killed_one() -> Result<()> {
         ))?;
     }
     sandboxes.remove(0).kill_nine()?;
-    assert_eq!(user.temporary_files()?, 21);
+    assert_eq!(user.temporary_files()?, count + 1);
     user.run("balsa sandbox -- true")?;
-    assert_eq!(user.temporary_files()?, 20);
+    assert_eq!(user.temporary_files()?, count);
     for mut sandbox in sandboxes {
         assert!(sandbox.stop()?.success(), "{}", sandbox.log());
     }

@@ -50,6 +50,14 @@ fn bug_13766_17780_16693_6633_18799_a_lone_member_that_ends_anywhere_loses_nothi
     check_rows(&ALONE, |(point, number)| alone(*point, *number, |_, _| Ok(())));
 }
 
+/// The short form of the three sweeps around it: one step of a write, of a defragmentation and of catching up.
+#[test]
+fn a_member_that_ends_at_one_step_of_each_kind_loses_nothing() -> Result<()> {
+    alone(Point::LogBeforeSync, 40, |_, _| Ok(()))?;
+    alone(Point::DefragmentAfterFlush, 1, defragment)?;
+    receiving(Point::InstallBeforePointer)
+}
+
 /// 14685: a crash during a defragmentation left an applied index that was older than the data.
 #[test]
 fn bug_14685_a_member_that_ends_while_it_defragments_loses_nothing() {

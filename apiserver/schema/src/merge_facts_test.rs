@@ -6,6 +6,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::LazyLock;
 
 use regex::Regex;
 use serde_json::Value;
@@ -55,10 +56,15 @@ fn sources(folder: &Path) -> Vec<PathBuf> {
 }
 
 fn compare(source: &str, differences: &mut Vec<String>) {
-    let head = Regex::new(r"(?m)^// Generated from definition (\S+)$").expect("a valid pattern");
-    let merges = Regex::new(r"merge_strategies::list::(\w+)\(\s*&mut self\.(\w+),([^;]*?)\);")
-        .expect("a valid pattern");
-    let keys = Regex::new(r"lhs\.(\w+) == rhs").expect("a valid pattern");
+    static PATTERNS: LazyLock<[Regex; 3]> = LazyLock::new(|| {
+        let patterns = [
+            r"(?m)^// Generated from definition (\S+)$",
+            r"merge_strategies::list::(\w+)\(\s*&mut self\.(\w+),([^;]*?)\);",
+            r"lhs\.(\w+) == rhs",
+        ];
+        patterns.map(|pattern| Regex::new(pattern).expect("a valid pattern"))
+    });
+    let [head, merges, keys] = &*PATTERNS;
     let Some(shape) = head.captures(source).and_then(|found| builtin().by_name(&found[1])) else { return };
     for found in merges.captures_iter(source) {
         let Some((name, ours)) = ours(shape, &found[2]) else { continue };

@@ -39,6 +39,11 @@ impl Right {
         rights
     }
 
+    /// For the short form of a sweep. The step shares no factor with the number of verbs, so every verb occurs.
+    fn sample() -> Vec<Right> {
+        Right::all().into_iter().step_by(2 * VERBS.len() + 1).collect()
+    }
+
     fn is_served(&self, door: Door) -> bool {
         let connects = matches!(self.subresource, "log" | "exec" | "attach" | "portforward" | "proxy");
         let verbs = match self.subresource {
@@ -69,7 +74,15 @@ impl std::fmt::Display for Right {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_right_is_enough_for_its_request_and_for_nothing_else() {
-    let rights = Right::all();
+    check_each_alone(Right::all()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_right_of_a_sample_is_enough_for_its_request_and_for_nothing_else() {
+    check_each_alone(Right::sample()).await;
+}
+
+async fn check_each_alone(rights: Vec<Right>) {
     let mut world = World::start(&rights).await;
     let mut faults = Vec::new();
     for (index, right) in rights.iter().enumerate() {

@@ -6,7 +6,15 @@ use super::world::{self, World};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_past_needs_todays_right_and_the_permission_for_history() {
-    let rights = Right::all();
+    check_the_past(Right::all()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_past_needs_each_right_of_a_sample() {
+    check_the_past(Right::sample()).await;
+}
+
+async fn check_the_past(rights: Vec<Right>) {
     let (mut world, mut faults) = (World::start(&rights).await, Vec::new());
     let list = world.admin().get("/api/v1/namespaces").await.ok();
     let at = list["metadata"]["resourceVersion"].as_str().and_then(|revision| revision.parse().ok());

@@ -63,7 +63,10 @@ impl<'a> Job<'a> {
     pub fn start(self, log: PathBuf) -> Result<Running<'a>> {
         let file = File::create(&log).with_context(|| format!("create {}", log.display()))?;
         let mut command = self.binary.command();
-        command.args(["--test-threads=1", "--color=never", "--exact"]).args(&self.tests);
+        command.args(["--test-threads=1", "--color=never", "--exact"]);
+        // libtest-mimic takes only one name to run, but any number to skip.
+        let others = self.binary.tests.iter().filter(|test| !self.tests.contains(&test.as_str()));
+        command.args(others.map(|test| format!("--skip={test}")));
         command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
         let child = command.spawn().with_context(|| format!("start {}", self.binary.label))?;
         let spawned = Instant::now();

@@ -19,7 +19,7 @@ const MOST_CORES: usize = 4;
 
 pub fn run(jobs: Vec<Job>, cores: usize, logs: &Path) -> Result<Vec<TestResult>> {
     let capacity = cores.min(MOST_CORES) * LOAD_PER_CORE;
-    let total = jobs.iter().map(|job| job.tests.len()).sum();
+    let total: usize = jobs.iter().map(|job| job.tests.len()).sum();
     let mut waiting = VecDeque::from(jobs);
     let mut running: Vec<Running> = Vec::new();
     let mut results = Vec::new();
@@ -61,7 +61,8 @@ mod tests {
     const FAKE_BINARY: &str = r#"
         printf '\nrunning\n'
         passed=0 ignored=0 failed=0 failures=""
-        for test in "${@:4}"; do
+        for test in first fails crashes ignored exits last; do
+          [[ " $* " != *" --skip=$test "* ]] || continue
           printf 'test %s ... ' "$test"
           case $test in
             crashes) echo 'stack overflow'; kill -ABRT $$ ;;
@@ -83,8 +84,10 @@ mod tests {
         let mut write = std::process::Command::new("sh");
         write.args(["-c", r#"printf '#!/bin/bash%s' "$1" >"$0" && chmod +x "$0""#]).arg(&executable);
         assert!(write.arg(FAKE_BINARY).status().unwrap().success());
-        let binary = Binary { executable, package_dir: folder.path().into(), ..Binary::default() };
         let tests = vec!["first", "fails", "crashes", "ignored", "exits", "last"];
+        let names = tests.iter().map(ToString::to_string).collect();
+        let binary =
+            Binary { executable, package_dir: folder.path().into(), tests: names, label: "fake".into() };
 
         let results = run(vec![Job { binary: &binary, tests, load: 1 }], 1, folder.path()).unwrap();
 

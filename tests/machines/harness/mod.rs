@@ -21,6 +21,9 @@ pub use site::{Site, run};
 pub use timing::{PATIENCE, longest_gap, timed, until};
 pub use verbs::join_line_in;
 
+/// Starts a machine for a test that needs no controllers and no containers.
+pub const API_ONLY: &str = "up --only store,apiserver,keeper";
+
 /// The program under test: the one that `BALSA_PACKAGED` names, or else the one that cargo built.
 pub fn program() -> Result<PathBuf> {
     let path = std::env::var_os("BALSA_PACKAGED").map_or_else(|| binary("balsa"), |path| Ok(path.into()))?;

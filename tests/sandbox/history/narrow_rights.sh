@@ -1,5 +1,6 @@
 #!/bin/bash
 # Each user has one right on Deployments, with or without the permission for history, and tries all pages and actions of the console.
+# RIGHTS lists the rights.
 k() { kubectl -n shop "$@"; }
 page() { curl -si -b cookies -H "Origin: ${root%/*/}" "$root$1&kind=deploy&name=web" "${@:2}"; }
 # only USERS PATTERN COMMAND…: the output matches if and only if the user does.
@@ -8,7 +9,7 @@ lenient() { "$@" -n shop --as "$user" || true; }
 trap 'kill $! || true' EXIT
 
 kubectl create namespace shop
-for right in get list watch create update patch delete patch/scale; do
+for right in $RIGHTS; do
   k delete deployment web --ignore-not-found
   k --as alice create deployment web --image former
   former=$(revision -n shop deploy web)

@@ -1,0 +1,130 @@
+//! The short forms of the tests that `tests/plan.toml` marks as long: each subcommand runs once, on as few machines as it needs.
+
+use std::fs;
+
+use anyhow::{Result, ensure};
+use balsa_lab::Network;
+
+use crate::backup::back_up;
+use crate::harness::{self, API_ONLY, says, until};
+use crate::upgrade::{build, runs};
+
+const ONE_KILL: &str = "
+apiVersion: chaos.balsa.local/v1
+kind: Experiment
+metadata: {name: one-kill}
+spec:
+  faults: [{at: 1s, kill: {pods: {app: hello}, count: 1}}]
+  expect: [{recovers: {workload: deployment/hello, within: 120s}}]
+";
+
+#[test]
+fn a_backup_is_restored() -> Result<()> {
+    harness::run(|site| {
+        let m1 = site.machine("m1")?;
+        m1.start(API_ONLY)?;
+        m1.write("before")?;
+        let file = back_up(&m1, "")?;
+        m1.write("after")?;
+        m1.stop()?;
+        m1.killed_at_every_step(&format!("restore --no-start {file}"))?;
+        m1.start(API_ONLY)?;
+        let maps = until("the list", || m1.kubectl("get configmaps -o name"))?;
+        ensure!(maps.contains("before") && !maps.contains("after"), "{maps}");
+        Ok(())
+    })
+}
+
+#[test]
+fn a_member_is_replaced_and_a_survivor_recovers() -> Result<()> {
+    harness::run(|site| {
+        let m1 = site.machine("m1")?;
+        m1.start(API_ONLY)?;
+        let lost = site.join("s1", &m1, "--store-only")?;
+        let witness = site.join("x1", &m1, "--witness")?;
+        lost.power_off()?;
+        until("s1 is removed", || m1.balsa("node remove s1"))?;
+        let successor = site.join("s2", &m1, "--store-only")?;
+        witness.power_off()?;
+        m1.write("with-the-successor")?;
+
+        successor.kill()?;
+        m1.kill()?;
+        m1.balsa("recover --no-start")?;
+        m1.start(API_ONLY)?;
+        m1.write("alone")?;
+        m1.kubectl("get configmap with-the-successor").map(drop)
+    })
+}
+
+#[test]
+fn certificates_settings_and_keys_change() -> Result<()> {
+    harness::run(|site| {
+        let m1 = site.up("m1", "")?;
+        m1.kubectl("create secret generic early --from-literal=word=swordfish")?;
+        let read = |name: &str| fs::read(m1.data_dir().join("pki").join(name));
+
+        let certificate = read("apiserver.crt")?;
+        m1.balsa("certs renew")?;
+        ensure!(read("apiserver.crt")? != certificate, "the certificate has stayed");
+        let ca = read("ca.key")?;
+        m1.balsa("certs replace-ca start")?;
+        m1.balsa("certs replace-ca finish")?;
+        ensure!(read("ca.key")? != ca, "the CA has stayed");
+
+        m1.balsa("config set apiserver.service-node-port-range=20000-20100")?;
+        m1.kubectl("create service nodeport low --tcp=80 --node-port=20001 --dry-run=server")?;
+        says(&m1.balsa("secrets-encrypt enable")?, "Secrets are encrypted")?;
+        says(&m1.kubectl("get secret early -o go-template={{.data.word|base64decode}}")?, "swordfish")
+    })
+}
+
+#[test]
+fn one_machine_is_upgraded_and_goes_back() -> Result<()> {
+    harness::run(|site| {
+        let old = build(site, "old")?;
+        let new = build(site, "newer")?;
+        let m1 = site.machine("m1")?;
+        m1.set_program(&old);
+        m1.start("up")?;
+        m1.set_program(&new);
+        m1.balsa("upgrade")?;
+        runs(&m1, &new)?;
+        m1.write("by-the-newer")?;
+        m1.balsa("upgrade --back")?;
+        runs(&m1, &old)?;
+        m1.kubectl("get configmap by-the-newer").map(drop)
+    })
+}
+
+#[test]
+fn the_floating_address_comes_and_goes_with_its_machine() -> Result<()> {
+    harness::run(|site| {
+        let address = Network::address(99);
+        let m1 = site.machine("m1")?;
+        m1.start(&format!("{API_ONLY} --control-plane-vip {address}"))?;
+        m1.kubectl_says(&format!("--server=https://{address}:6443 get --raw=/readyz"), "ok")?;
+        m1.balsa("down")?;
+        ensure!(!m1.addresses()?.contains(&address.to_string()), "balsa down left the address");
+        Ok(())
+    })
+}
+
+#[test]
+fn an_experiment_kills_a_pod_and_gives_a_verdict() -> Result<()> {
+    harness::run(|site| {
+        let m1 = site.up("m1", "--enable-chaos")?;
+        m1.kubectl("label namespace default chaos.balsa.local/allow=true")?;
+        m1.run_hello()?;
+        let before = m1.containers()?;
+        let folder = site.scratch().display();
+        fs::write(site.scratch().join("experiment.yaml"), ONE_KILL)?;
+        let run = format!(
+            "chaos run {folder}/experiment.yaml --out {folder} --kubeconfig=/var/lib/balsa/kubeconfig"
+        );
+        says(&m1.balsa(&run)?, "OK")?;
+        let killed = before.difference(&m1.containers()?).count();
+        ensure!(killed == 1, "{killed} containers are gone");
+        Ok(())
+    })
+}
