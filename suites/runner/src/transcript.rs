@@ -8,7 +8,7 @@ pub fn start_of(output: &str, test: &str) -> Option<usize> {
     output.find(&format!("test {test} "))
 }
 
-/// What a binary says after its last test.
+/// The totals and failures that a binary prints after its last test.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Conclusion<'a> {
     pub passed: usize,
@@ -23,7 +23,7 @@ pub fn conclusion(output: &str) -> Option<Conclusion<'_>> {
     Some(Conclusion { passed: count(" passed;")?, ignored: count(" ignored;")?, failures })
 }
 
-/// What a failed test printed, as the binary repeats it after the last test.
+/// Returns the output of a failed test, which the binary repeats after the last test.
 pub fn failure_of<'a>(output: &'a str, test: &str) -> &'a str {
     let headings = [format!("\n---- {test} stdout ----\n"), format!("\n---- {test} ----\n")];
     let Some((_, rest)) = headings.iter().find_map(|heading| output.split_once(heading)) else { return "" };

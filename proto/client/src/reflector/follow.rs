@@ -68,7 +68,7 @@ struct Following {
     resource_version: u64,
 }
 
-/// What to do after an answer.
+/// The next step after a response of the server.
 enum Next {
     Go,
     /// Subscribe again, from `resource_version`.

@@ -43,7 +43,7 @@ struct Inner {
     quarantined: CancellationToken,
 }
 
-/// What another member says about this one.
+/// The mark that another member has sent about this one.
 #[derive(Clone, Copy)]
 pub(crate) struct Claim {
     pub from: u64,

@@ -1,4 +1,4 @@
-//! What a member is known to have had on its disk, and the decision whether it has lost any of it. Pure.
+//! A mark records the vote and the entries that a member had on its disk. Pure functions decide whether it has lost any of them.
 //!
 //! A log may legitimately get shorter, but only when a later leader replaces entries that were not committed (Raft §5.3). So a
 //! mark has two claims: `matched` holds until the member accepts a later leader, and `committed` holds for ever.
