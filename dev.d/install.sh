@@ -1,9 +1,9 @@
 # shellcheck shell=bash
 # Installs the Debian packages and the Rust toolchain that a command of ./dev needs.
 
-# need COMMAND PACKAGE: remembers the Debian package if the command is not there.
+# need COMMAND PACKAGE: remembers the Debian package if the command, or the absolute path, is not there. Our own wrappers do not count.
 MISSING=()
-need() { command -v "$1" >/dev/null 2>&1 || [ -e "$1" ] || MISSING+=("$2"); }
+need() { PATH=${PATH//"$WRAPPERS:"/} command -v "$1" >/dev/null || [[ $1 == /* && -e $1 ]] || MISSING+=("$2"); }
 
 is_root() { [ "$(id -u)" = 0 ]; }
 
@@ -26,33 +26,17 @@ install_missing() {
   if [ ${#new_services[@]} -gt 0 ] && [ -d /run/systemd/system ]; then systemctl disable --now "${new_services[@]}"; fi
 }
 
-# Debian has a package of kubectl. On Ubuntu, and for a user without root, upstream's build goes into the build directory.
-find_kubectl() {
-  local architecture=amd64 file=$CARGO_TARGET_DIR/tools/bin/kubectl url
-  PATH=$PATH:${file%/*}
-  ! command -v kubectl >/dev/null || return 0
-  if is_root && grep -qx ID=debian /etc/os-release; then
-    MISSING+=(kubernetes-client)
-    return
-  fi
-  install_missing
-  [ "$(uname -m)" = x86_64 ] || architecture=arm64
-  url=https://dl.k8s.io/release/$KUBECTL_VERSION/bin/linux/$architecture/kubectl
-  say "downloading $url"
-  curl -fsSL --connect-timeout 20 --create-dirs --output "$file.partial" "$url" &&
-    sha256sum --check --quiet <<<"$(curl -fsSL --connect-timeout 20 "$url.sha256")  $file.partial" &&
-    chmod +x "$file.partial" && mv "$file.partial" "$file"
+need_downloads() {
+  need curl curl
+  # curl only recommends it, and without it neither rustup nor cargo trusts a server.
+  need /etc/ssl/certs/ca-certificates.crt ca-certificates
 }
-
-need_kubectl() { find_kubectl || die "kubectl could not be downloaded: put one on the PATH and call again"; }
 
 need_build() {
   need g++ g++
   need git git
   need make make
-  need curl curl
-  # curl only recommends it, and without it neither rustup nor cargo trusts a server.
-  need /etc/ssl/certs/ca-certificates.crt ca-certificates
+  need_downloads
   need clang clang
   compgen -G '/usr/lib/llvm-*/lib/libclang*.so*' >/dev/null || MISSING+=(libclang-dev)
 }

@@ -10,7 +10,7 @@ up() {
   local obstacle
   check_machine
   [ -n "$GIVEN_BIN_DIR" ] || need_build
-  find_kubectl || say "kubectl could not be downloaded; the examples need one on the PATH"
+  find_kubectl || say "no current kubectl could be downloaded; the examples need a kubectl on the PATH"
   install_missing
   obstacle=$(obstacle_to_containers)
   if [ -n "$obstacle" ]; then
@@ -98,7 +98,7 @@ follow_cluster() {
     printf '%s\n' "$line"
     [[ $line == '  export KUBECONFIG='* ]] || continue
     flags=$("$BALSA_BIN_DIR/balsa" up --data-dir "$DATA_DIR" "$@" --print-flags apiserver)
-    print_examples "another root shell" "curl --retry 5 --retry-all-errors http://$(flag advertise-address):30080/" \
+    print_examples "another root shell" "curl -sS --retry 5 --retry-all-errors http://$(flag advertise-address):30080/" \
       "KUBECONFIG=${line#*=}" "ETCDCTL_ENDPOINTS=$(flag etcd-servers)" "ETCDCTL_CACERT=$(flag etcd-cafile)" \
       "ETCDCTL_CERT=$(flag etcd-certfile)" "ETCDCTL_KEY=$(flag etcd-keyfile)"
     echo "Ctrl-C stops the control plane, and ./dev down also the containers."
@@ -120,7 +120,7 @@ print_examples() {
   local file=$CARGO_TARGET_DIR/up.env
   mkdir -p "$CARGO_TARGET_DIR"
   {
-    printf 'export PATH=%q:"$PATH":%q\n' "$BALSA_BIN_DIR" "$CARGO_TARGET_DIR/tools/bin"
+    printf 'export PATH=%q:%q:"$PATH"\n' "$BALSA_BIN_DIR" "$CARGO_TARGET_DIR/tools/bin"
     echo "unset ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY"
     printf 'export %q\n' "${@:3}"
   } >"$file"

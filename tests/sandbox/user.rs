@@ -1,13 +1,13 @@
-//! A user without root, with a home directory that has `balsa` in it.
+//! A user without root, with a home directory that has `balsa` and `kubectl` in it.
 
 use std::fs;
 use std::os::unix::fs::chown;
 use std::os::unix::process::CommandExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use balsa_lab::{Process, binary, process};
 use tempfile::TempDir;
 
@@ -30,14 +30,22 @@ pub struct User(TempDir);
 impl User {
     pub fn new() -> Result<Self> {
         let user = Self(tempfile::tempdir()?);
-        let (built, installed) = (binary("balsa")?, user.path("balsa"));
-        // A file that this process wrote could still be open in a child of another test, and would not start.
-        if fs::hard_link(&built, &installed).is_err() {
-            process::run(Command::new("cp").arg(built).arg(installed))?;
-        }
         chown(user.0.path(), Some(NOBODY), Some(NOBODY))?;
-        user.run("mkdir tmp")?;
+        user.run("mkdir tools tmp")?;
+        user.install("balsa", &binary("balsa")?)?;
+        // Root's kubectl may be in a directory that the user cannot enter.
+        let kubectl =
+            process::output(Command::new("sh").args(["-c", "command -v kubectl"])).context("find kubectl")?;
+        user.install("tools/kubectl", &fs::canonicalize(kubectl.trim())?)?;
         Ok(user)
+    }
+
+    fn install(&self, name: &str, program: &Path) -> Result<()> {
+        // A file that this process wrote could still be open in a child of another test, and would not start.
+        if fs::hard_link(program, self.path(name)).is_err() {
+            process::run(Command::new("cp").arg(program).arg(self.path(name)))?;
+        }
+        Ok(())
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
@@ -47,7 +55,7 @@ impl User {
     pub fn shell(&self, script: &str) -> Command {
         let (mut command, home) = (Command::new("/bin/sh"), self.0.path());
         command.args(["-ec", script]).uid(NOBODY).gid(NOBODY).current_dir(home).env_clear().env("HOME", home);
-        command.env("PATH", format!("{}:/usr/local/bin:/usr/bin:/bin", home.display()));
+        command.env("PATH", format!("{0}:{0}/tools:/usr/local/bin:/usr/bin:/bin", home.display()));
         command.env("BALSA_SANDBOX_TMPDIR", self.path("tmp")).env("TMPDIR", self.path("tmp"));
         command
     }

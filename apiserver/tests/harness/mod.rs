@@ -34,7 +34,7 @@ use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity
 
 const NEEDS_ETCD: &str = "this test needs etcd (apt install etcd-server)";
 const NEEDS_ETCDCTL: &str = "this test needs etcdctl (apt install etcd-client)";
-pub const NEEDS_KUBECTL: &str = "this test needs kubectl (apt install kubernetes-client)";
+pub const NEEDS_KUBECTL: &str = "this test needs kubectl, which ./dev test installs";
 
 pub struct Cluster {
     pub port: u16,

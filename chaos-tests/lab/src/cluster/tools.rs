@@ -23,7 +23,7 @@ impl KubeCluster {
     }
 
     pub fn kubectl_ok(&self, arguments: &[&str]) -> Result<String> {
-        let output = self.kubectl(arguments).output().context("run kubectl (package kubernetes-client)")?;
+        let output = self.kubectl(arguments).output().context("run kubectl, which must be on the PATH")?;
         expect_success(&format!("kubectl {}", arguments.join(" ")), &output)
     }
 
