@@ -49,7 +49,12 @@ pub fn look(bytes: &[u8], at: usize, segment: u64) -> Found {
     if let Some(frame) = frame_at(bytes, at, segment) {
         return frame;
     }
-    if bytes[at.min(bytes.len())..].iter().all(|byte| *byte == 0) { Found::End } else { Found::Broken }
+    if is_zeroed(&bytes[at.min(bytes.len())..]) { Found::End } else { Found::Broken }
+}
+
+/// Compares a sector at a time, because the unused end of a segment has many megabytes.
+fn is_zeroed(bytes: &[u8]) -> bool {
+    bytes.chunks(SECTOR_BYTES).all(|sector| *sector == [0; SECTOR_BYTES][..sector.len()])
 }
 
 fn frame_at(bytes: &[u8], at: usize, segment: u64) -> Option<Found> {
@@ -94,7 +99,7 @@ fn has_zero_sector(bytes: &[u8], range: Range<usize>) -> bool {
     let mut from = range.start;
     while from < range.end {
         let to = ((from / SECTOR_BYTES + 1) * SECTOR_BYTES).min(range.end);
-        if bytes[from..to].iter().all(|byte| *byte == 0) {
+        if is_zeroed(&bytes[from..to]) {
             return true;
         }
         from = to;
