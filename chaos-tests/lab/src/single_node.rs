@@ -8,11 +8,14 @@ use anyhow::{Context, Result, bail};
 use tempfile::TempDir;
 
 use crate::process::expect_success;
-use crate::{Host, Process, binary, eventually};
+use crate::wait::poll;
+use crate::{Host, Process, binary};
 
 /// The line that `balsa up` prints when the node is Ready.
 pub const READY_LINE: &str = "the cluster is up";
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
+/// Each kubectl costs a tenth of a CPU second, which the cluster and other tests need.
+const KUBECTL_INTERVAL: Duration = Duration::from_millis(400);
 
 pub struct Cluster {
     process: Option<Process>,
@@ -108,13 +111,13 @@ impl Cluster {
 
     /// Standard output of a kubectl that must succeed.
     pub fn kubectl_ok(&self, arguments: &[&str]) -> Result<String> {
-        let output = self.kubectl(arguments).output().context("run kubectl (package kubernetes-client)")?;
+        let output = self.kubectl(arguments).output().context("run kubectl, which must be on the PATH")?;
         expect_success(&format!("kubectl {}", arguments.join(" ")), &output)
     }
 
     /// Standard error of a kubectl that must fail.
     pub fn kubectl_fails(&self, arguments: &[&str]) -> Result<String> {
-        let output = self.kubectl(arguments).output().context("run kubectl (package kubernetes-client)")?;
+        let output = self.kubectl(arguments).output().context("run kubectl, which must be on the PATH")?;
         if output.status.success() {
             bail!(
                 "kubectl {} succeeded and should not: {}",
@@ -133,7 +136,7 @@ impl Cluster {
         arguments: &[&str],
         wanted: impl Fn(&str) -> bool,
     ) -> Result<String> {
-        eventually(what, timeout, || {
+        poll(KUBECTL_INTERVAL, what, timeout, || {
             let output = self.kubectl_ok(arguments)?;
             if wanted(&output) {
                 Ok(output)
