@@ -188,6 +188,8 @@ pub const NODE_STATUS_IMAGES: usize = 50;
 
 /// A static pod's manifest (upstream's limit).
 pub(crate) const MANIFEST_BYTES: u64 = 10 << 20;
+/// Levels of nesting in that manifest. A pod has about half as many, and twice as many need over 2 MiB of stack in the quick build.
+pub(crate) const MANIFEST_DEPTH: usize = 32;
 /// At the start, manifests that cannot be read are tried this often, a second apart, before the node goes on without them.
 pub(crate) const STATIC_POD_TRIES: usize = 30;
 

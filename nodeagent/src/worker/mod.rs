@@ -30,6 +30,7 @@ pub mod status_writer;
 mod storage;
 pub mod task;
 mod termination_message;
+mod yaml;
 
 #[cfg(test)]
 mod bounds_test;

@@ -150,10 +150,7 @@ fn decode(bytes: &[u8], node_name: &str) -> Result<Pod, String> {
 }
 
 fn parse(text: &str, node_name: &str) -> Result<Pod, String> {
-    let options = serde_saphyr::options! { legacy_octal_numbers: true };
-    // Not through a JSON value: only the field's type tells that an unquoted `1.10` or `yes` is a string.
-    let mut pod: Pod =
-        serde_saphyr::from_str_with_options(text, options).map_err(|error| error.to_string())?;
+    let mut pod: Pod = super::yaml::decode(text).map_err(|error| error.to_string())?;
     let hash = format!("{:x}", Sha256::digest(format!("{node_name}\n{text}")))[..32].to_owned();
     let metadata = &mut pod.metadata;
     metadata.name = metadata.name.take().map(|name| format!("{name}-{node_name}"));
