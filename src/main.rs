@@ -29,6 +29,7 @@ mod process;
 mod reconfigure;
 mod restore;
 mod retry;
+mod runtime;
 mod sandbox;
 mod service;
 mod settings;
@@ -181,7 +182,7 @@ fn main() -> ExitCode {
     balsa_nodeagent::enable_pods_api(|pod| {
         balsa_schema::protobuf::Form::of("v1", "Pod")?.bare(&serde_json::to_vec(pod).ok()?).ok()
     });
-    let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
+    let runtime = match runtime::builder().build() {
         Ok(runtime) => runtime,
         Err(error) => return fail(&anyhow::Error::new(error).context("start the async runtime")),
     };

@@ -54,7 +54,7 @@ impl Sandbox {
                 .context("create a network namespace, which needs CAP_SYS_ADMIN")?;
             let raised = Command::new("ip").args(["link", "set", "lo", "up"]).status();
             ensure!(raised.context("run ip (package iproute2)")?.success(), "ip cannot bring up loopback");
-            tokio::runtime::Builder::new_multi_thread().enable_all().build()?.block_on(work())
+            crate::runtime::builder().build()?.block_on(work())
         };
         std::thread::scope(|scope| {
             let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn_scoped(scope, isolated)?;

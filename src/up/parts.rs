@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow};
 use futures::FutureExt;
-use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::runtime::{Handle, Runtime};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -34,7 +34,7 @@ pub struct Parts {
 
 impl Parts {
     pub fn new(started: Instant) -> Result<Self> {
-        let clients = Builder::new_multi_thread().thread_name("clients").enable_all().build();
+        let clients = crate::runtime::builder().thread_name("clients").build();
         let clients = Some(clients.context("start the runtime of the controllers")?);
         // Each part ends once.
         let (ended_sender, ended) = mpsc::channel(Part::ALL.len());

@@ -28,6 +28,12 @@ for depth in 55 120 5000; do
   says "$ANSWERED" send PATCH "/apis/example.com/v1/any/n$depth" merge-patch+json "${object/: 1/: 3}"
   says "$ANSWERED" send PATCH /api/v1/namespaces/default strategic-merge-patch+json "$(nested $depth '{"a": ' 1 '}')"
 done
+# A body that is JSON never reaches the YAML parser. The duplicate key makes the server parse it a second time.
+for depth in 62 200; do
+  for value in "$(nested $depth '- ' 1 '')" "$(nested $depth '? ' 1 '')" "$(nested $depth '{a: ' 1 '}')" "$(nested $depth '{<<: ' '{}' '}')"; do
+    says "$ANSWERED" send POST /api/v1/namespaces/default/configmaps yaml $'a: 1\na:\n  '"$value"
+  done
+done
 says 'n55.* 200$' send GET /apis/example.com/v1/any json ''
 says ' 200$' send GET /openapi/v3/apis/example.com/v1 json ''
 
