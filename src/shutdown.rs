@@ -9,7 +9,7 @@ pub fn on_signal(shutdown: &CancellationToken) -> Result<()> {
     let mut interrupt = signal(SignalKind::interrupt()).context("listen for SIGINT")?;
     let mut terminate = signal(SignalKind::terminate()).context("listen for SIGTERM")?;
     let shutdown = shutdown.clone();
-    tokio::spawn(async move {
+    balsa_base::task::spawn(async move {
         for asked in 1.. {
             tokio::select! {
                 _ = interrupt.recv() => {}

@@ -21,7 +21,7 @@ pub fn ready() {
 /// The readiness signal for a part that runs alone.
 pub fn when_ready() -> oneshot::Sender<()> {
     let (sender, receiver) = oneshot::channel();
-    tokio::spawn(async { receiver.await.map(|()| ready()) });
+    balsa_base::task::spawn(async { receiver.await.map(|()| ready()) });
     sender
 }
 

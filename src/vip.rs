@@ -33,7 +33,7 @@ pub async fn run(context: DutyContext) -> Result<()> {
     let stop = CancellationToken::new();
     let _stop_with_duty = stop.clone().drop_guard();
     // On a shared runtime, a busy controller could delay the renewals until the address expires.
-    let thread = tokio::task::spawn_blocking(move || {
+    let thread = balsa_base::task::spawn_blocking(move || {
         Builder::new_current_thread().enable_all().build()?.block_on(serve(&context, *vip.ip(), &stop))
     });
     thread.await?.context("serve --control-plane-vip")

@@ -41,7 +41,7 @@ impl FollowedFiles {
             }
             let paths = self.paths.clone();
             let look = move || paths.iter().map(|path| stamp(path)).collect::<Vec<_>>();
-            let now = shutdown.run_until_cancelled(tokio::task::spawn_blocking(look)).await?.ok()?;
+            let now = shutdown.run_until_cancelled(balsa_base::task::spawn_blocking(look)).await?.ok()?;
             if now != self.seen {
                 self.seen = now;
                 return Some(());

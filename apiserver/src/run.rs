@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use balsa_base::reloading_cert::{CertError, ReloadingCert};
+use balsa_base::task::SpawnBoxed;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use rustls::client::ResolvesClientCert;
@@ -133,57 +134,57 @@ async fn run_server(
 
     let mut tasks = JoinSet::new();
     let shutdown = CancellationToken::new();
-    tasks.spawn(drain(api.clone(), signal.clone(), shutdown.clone()));
+    tasks.spawn_boxed(drain(api.clone(), signal.clone(), shutdown.clone()));
     // The cache outlives the accept loop: requests that are still open need it.
     let cache_shutdown = CancellationToken::new();
     let _stops_cache = cache_shutdown.clone().drop_guard();
     for (store, other) in store.each().skip(1).zip(&overrides) {
-        tasks.spawn(store.clone().follow(
+        tasks.spawn_boxed(store.clone().follow(
             other.config(&etcd),
             etcd_files.again(),
             None,
             cache_shutdown.clone(),
         ));
     }
-    tasks.spawn(store.clone().follow(etcd, etcd_files, etcd_servers, cache_shutdown.clone()));
+    tasks.spawn_boxed(store.clone().follow(etcd, etcd_files, etcd_servers, cache_shutdown.clone()));
     if let Some(reloader) = reloader {
-        tasks.spawn(reloader.run(shutdown.clone()));
+        tasks.spawn_boxed(reloader.run(shutdown.clone()));
     }
     for backend in audit_backends {
-        tasks.spawn(backend.run(cache_shutdown.clone()));
+        tasks.spawn_boxed(backend.run(cache_shutdown.clone()));
     }
     for (cache, store) in cache.each().cloned().zip(store.each().cloned()) {
-        tasks.spawn(store.clone().watch_over(cache_shutdown.clone()));
-        tasks.spawn(Reflector::new(cache, store.clone()).run(cache_shutdown.clone()));
+        tasks.spawn_boxed(store.clone().watch_over(cache_shutdown.clone()));
+        tasks.spawn_boxed(Reflector::new(cache, store.clone()).run(cache_shutdown.clone()));
         if !timing.etcd_compaction_interval.is_zero() {
-            tasks.spawn(Compactor::new(store).run(timing.etcd_compaction_interval, shutdown.clone()));
+            tasks.spawn_boxed(Compactor::new(store).run(timing.etcd_compaction_interval, shutdown.clone()));
         }
     }
-    tasks.spawn(api.authenticator.clone().follow(files.authn, shutdown.clone()));
-    tasks.spawn(api.admission.manifests.clone().follow(shutdown.clone()));
+    tasks.spawn_boxed(api.authenticator.clone().follow(files.authn, shutdown.clone()));
+    tasks.spawn_boxed(api.admission.manifests.clone().follow(shutdown.clone()));
     if let Some(file) = files.authz {
-        tasks.spawn(api.authorizer.clone().follow(file, shutdown.clone()));
+        tasks.spawn_boxed(api.authorizer.clone().follow(file, shutdown.clone()));
     }
     if let Some(keeper) = flowcontrol::Keeper::new(&api.flow) {
-        tasks.spawn(keeper.run(shutdown.clone()));
+        tasks.spawn_boxed(keeper.run(shutdown.clone()));
     }
     if let Some(exporter) = api.tracer.as_ref().and_then(Tracer::exporter) {
-        tasks.spawn(exporter.run(shutdown.clone()));
+        tasks.spawn_boxed(exporter.run(shutdown.clone()));
     }
     let (synced, definitions) = oneshot::channel();
     let (publisher, aggregated) = watch::channel(Arc::<Aggregated>::default());
     let has_metrics = extension.as_ref().is_some_and(|extension| extension.enables_metrics_api());
     let aggregator = Aggregator::new(api.clone(), identity, publisher).with_builtin_metrics(has_metrics);
-    tasks.spawn(aggregator.run(shutdown.clone()));
-    tasks.spawn(Keeper::new(api.clone(), aggregated).run(synced, shutdown.clone()));
+    tasks.spawn_boxed(aggregator.run(shutdown.clone()));
+    tasks.spawn_boxed(Keeper::new(api.clone(), aggregated).run(synced, shutdown.clone()));
     let peers = peers.map(|config| Arc::new(Peers::new(config, facts.identity.name.clone(), advertised)));
     if let Some(peers) = peers.clone() {
         let api = api.clone();
-        tasks.spawn(
+        tasks.spawn_boxed(
             signal.clone().run_until_cancelled_owned(async move { peers.follow(&api).await }).map(drop),
         );
     }
-    tasks.spawn(start_up(api.clone(), facts, definitions, ready, signal));
+    tasks.spawn_boxed(start_up(api.clone(), facts, definitions, ready, signal));
     let front = Arc::new(Front::new(api, external, shutdown.clone()).extended(extension).with_peers(peers));
     serve(listener, acceptor, front, streams, shutdown).await;
     cache_shutdown.cancel();

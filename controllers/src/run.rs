@@ -73,7 +73,7 @@ pub(crate) async fn run_with(
     crate::storage::selinux_warning::export_metric(&world, &config.controllers);
     let driver = Arc::new(Driver::new(world.clone(), config.controllers));
     let (changes, inbox) = mpsc::channel(CHANGES_QUEUED);
-    let dispatcher = tokio::spawn({
+    let dispatcher = balsa_base::task::spawn({
         let driver = driver.clone();
         async move { driver.dispatch(inbox).await }
     });
@@ -103,7 +103,7 @@ pub async fn feed(
     let graph = GraphFeeds::new(client.clone(), graph, shutdown.clone());
     let served = if sources.contains(&Source::Graph) {
         let (synced, graph_synced) = oneshot::channel();
-        tokio::spawn(graph.run(synced));
+        balsa_base::task::spawn(graph.run(synced));
         graph_synced.await.ok()
     } else {
         graph.discover().await.map(|discovery| discovery.types)

@@ -347,7 +347,7 @@ impl<K: Resource> Following<K> {
         let store = reflector.store();
         let mut events = reflector.subscribe();
         let stop = CancellationToken::new();
-        tokio::spawn(reflector.run(stop.clone()));
+        balsa_base::task::spawn(reflector.run(stop.clone()));
         let (changes, key, news) = (self.changes.clone(), key.clone(), self.news.clone());
         let tell = async move {
             while events.recv().await.is_some() {
@@ -357,7 +357,7 @@ impl<K: Resource> Following<K> {
                 }
             }
         };
-        tokio::spawn(stop.clone().run_until_cancelled_owned(tell));
+        balsa_base::task::spawn(stop.clone().run_until_cancelled_owned(tell));
         Followed { store, stop }
     }
 

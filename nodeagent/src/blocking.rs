@@ -5,7 +5,7 @@ use tokio::task::JoinHandle;
 /// The work runs to its end, also if the caller is dropped. Its panic becomes the caller's.
 pub async fn run<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     let span = tracing::Span::current();
-    joined(tokio::task::spawn_blocking(move || span.in_scope(work))).await
+    joined(balsa_base::task::spawn_blocking(move || span.in_scope(work))).await
 }
 
 pub async fn joined<T>(task: JoinHandle<T>) -> T {

@@ -17,6 +17,7 @@
 
 use std::sync::Arc;
 
+use balsa_base::task::SpawnBoxed;
 use balsa_client::Client;
 use balsa_network::pod_network::Mode;
 use balsa_network::policy::Policies;
@@ -86,7 +87,8 @@ async fn run_agent(
     let choice = cni::runtime(&config).await.map_err(balsa_network::Error::from)?;
     let (containerd, runtime) = start_runtime(&choice).await?;
     let stop_containerd = CancellationToken::new();
-    let supervisor = containerd.map(|containerd| tokio::spawn(containerd.run(stop_containerd.clone())));
+    let supervisor =
+        containerd.map(|containerd| balsa_base::task::spawn(containerd.run(stop_containerd.clone())));
     let result = run_on(config, runtime, ready, shutdown).await;
     stop_containerd.cancel();
     if let Some(supervisor) = supervisor {
@@ -133,12 +135,12 @@ async fn run_on(
     let devices = Arc::new(Devices::open(config.devices(), link.clone(), runtime.clone()).await?);
     let (events, poster) = event::recorder(link.clone(), &config.node_name);
     let (statuses, writer) = status_writer::status_writer(link.clone());
-    tasks.spawn(poster.run_at(config.resources.event_rate, shutdown.clone()));
-    tasks.spawn(writer.run(shutdown.clone()));
+    tasks.spawn_boxed(poster.run_at(config.resources.event_rate, shutdown.clone()));
+    tasks.spawn_boxed(writer.run(shutdown.clone()));
 
     let (readiness_in, readiness) = watch::channel(ready::unknown());
     let (network_in, network_problem) = watch::channel(ready::unknown().network_problem);
-    tasks.spawn(ready::run(runtime.clone(), readiness_in, network_in, shutdown.clone()));
+    tasks.spawn_boxed(ready::run(runtime.clone(), readiness_in, network_in, shutdown.clone()));
 
     let parts = Parts { runtime: runtime.clone(), link: link.clone(), events, statuses, policies, devices };
     let shared = Arc::new(shared(&config, parts, network_problem, &version.runtime_name));
@@ -153,13 +155,13 @@ async fn run_on(
         has_static_pods: config.static_pod_dir.is_some(),
     };
     let (dispatch, pods) = Dispatch::new(shared.clone(), sources);
-    tasks.spawn(shutdown.clone().run_until_cancelled_owned(shared.devices.clone().run(pods.clone())));
+    tasks.spawn_boxed(shutdown.clone().run_until_cancelled_owned(shared.devices.clone().run(pods.clone())));
     let images = Collector::new(config.image_gc(), shared.clone(), pods.clone());
     let evictor = Evictor::new(config.eviction(), images, shared.clone(), dispatch.ledger(), pods.clone());
     let (guards, readiness) = crate::resources::start(&config, &shared, dispatch.ledger(), &pods, readiness);
-    tasks.spawn(shutdown.clone().run_until_cancelled_owned(guards));
+    tasks.spawn_boxed(shutdown.clone().run_until_cancelled_owned(guards));
     let pressure = evictor.pressure();
-    tasks.spawn(shutdown.clone().run_until_cancelled_owned(evictor.run()));
+    tasks.spawn_boxed(shutdown.clone().run_until_cancelled_owned(evictor.run()));
     start_optional(&config, &tasks, &shutdown).await?;
     let context = Context {
         runtime: runtime.clone(),
@@ -171,16 +173,16 @@ async fn run_on(
         node_name: config.node_name.clone(),
     };
     start_server(&config, context, &tasks, &shutdown).await?;
-    tasks.spawn(dispatch.run(shutdown.clone()));
-    tasks.spawn(relist.run(shutdown.clone()));
+    tasks.spawn_boxed(dispatch.run(shutdown.clone()));
+    tasks.spawn_boxed(relist.run(shutdown.clone()));
     let rotation =
         serve::rotate::run(runtime.clone(), shared.paths.clone(), config.log_rotation, shutdown.clone());
-    tasks.spawn(rotation);
+    tasks.spawn_boxed(rotation);
 
     if config.client.is_some() {
         let shared = shared.clone();
         let plugins = async move { shared.volumes.run_with(shared.devices.handlers()).await };
-        tasks.spawn(shutdown.clone().run_until_cancelled_owned(plugins));
+        tasks.spawn_boxed(shutdown.clone().run_until_cancelled_owned(plugins));
     }
 
     let readiness = cni::upkeep::start(&config, &shared, readiness, &tasks, &shutdown);
@@ -188,8 +190,8 @@ async fn run_on(
     if config.client.is_some() && config.register_node {
         let container_runtime = format!("{}://{}", version.runtime_name, version.runtime_version);
         let registration = registration(&config, &shared, readiness, pressure, &container_runtime);
-        tasks.spawn(registration.run(node_ready_in, shutdown.clone()));
-        tasks.spawn(node::heartbeat::run(link, config.node_name.clone(), shutdown.clone()));
+        tasks.spawn_boxed(registration.run(node_ready_in, shutdown.clone()));
+        tasks.spawn_boxed(node::heartbeat::run(link, config.node_name.clone(), shutdown.clone()));
     } else {
         node_ready_in.send_replace(true);
     }
@@ -250,7 +252,7 @@ async fn start_link(
     }
     let policies = balsa_network::start_policies(&network, &client, tasks, shutdown).await;
     let (link, link_tasks, changes) = api_link::connect(client, &config.node_name);
-    tasks.spawn(link_tasks.run(shutdown.clone()));
+    tasks.spawn_boxed(link_tasks.run(shutdown.clone()));
     Ok((Arc::new(link), changes, policies))
 }
 
@@ -261,7 +263,7 @@ async fn start_server(
     shutdown: &CancellationToken,
 ) -> Result<(), Error> {
     let pods_api = serve::pods_api::serve(config.root_dir.clone(), context.pods.clone());
-    tasks.spawn(shutdown.clone().run_until_cancelled_owned(pods_api));
+    tasks.spawn_boxed(shutdown.clone().run_until_cancelled_owned(pods_api));
     let exposure = &config.resources.exposure;
     if exposure.has_no_server {
         return Ok(());
@@ -270,9 +272,9 @@ async fn start_server(
         Server::bind_with(config.listen, identity(config)?, &exposure.tls, exposure.restrictions, context)
             .await?;
     if let Some(serving) = config.serving_rotation() {
-        tasks.spawn(shutdown.clone().run_until_cancelled_owned(serving.run()));
+        tasks.spawn_boxed(shutdown.clone().run_until_cancelled_owned(serving.run()));
     }
-    tasks.spawn(server.following_client_ca(exposure.client_ca_file.clone()).run(shutdown.clone()));
+    tasks.spawn_boxed(server.following_client_ca(exposure.client_ca_file.clone()).run(shutdown.clone()));
     Ok(())
 }
 
@@ -285,7 +287,7 @@ async fn start_optional(
     if address.port() != 0 {
         let listener =
             TcpListener::bind(address).await.map_err(|source| Error::Healthz { address, source })?;
-        tasks.spawn(
+        tasks.spawn_boxed(
             shutdown.clone().run_until_cancelled_owned(serve::healthz::run(listener, serve::healthz::alive)),
         );
     }
@@ -295,7 +297,7 @@ async fn start_optional(
         warn!(%error, "the chains of makeIPTablesUtilChains are not complete");
     }
     if let Some(rotation) = config.rotation() {
-        tasks.spawn(shutdown.clone().run_until_cancelled_owned(rotation.run()));
+        tasks.spawn_boxed(shutdown.clone().run_until_cancelled_owned(rotation.run()));
     }
     Ok(())
 }
@@ -308,7 +310,7 @@ fn start_static_pods(
     let (sets, receiver) = mpsc::channel(1);
     if let Some(folder) = &config.static_pod_dir {
         let name = config.node_name.clone();
-        tasks.spawn(static_pods::run(folder.clone(), name, sets, shutdown.clone()));
+        tasks.spawn_boxed(static_pods::run(folder.clone(), name, sets, shutdown.clone()));
     }
     receiver
 }

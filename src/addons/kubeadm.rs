@@ -3,9 +3,10 @@
 use std::net::IpAddr;
 
 use anyhow::Result;
+use balsa_client::shared_codecs::from_value;
 use balsa_client::{Client, Resource};
 use k8s_openapi::api::core::v1::{ConfigMap, Endpoints};
-use serde_json::{Value, from_value, json};
+use serde_json::{Value, json};
 
 use super::NAMESPACE;
 use crate::machine::ClusterSettings;

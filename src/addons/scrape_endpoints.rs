@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
+use balsa_client::shared_codecs::from_value;
 use balsa_client::{Client, Error, Reflector, Scope};
 use balsa_controllers::endpoints::COMPONENTS_MANAGER;
 use balsa_network::metrics_port;
@@ -14,7 +15,7 @@ use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{DeleteOptions, Preconditions};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
-use serde_json::{from_value, json};
+use serde_json::json;
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 

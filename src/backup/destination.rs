@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
-use tokio::task::spawn_blocking;
+use balsa_base::task::spawn_blocking;
 
 use super::archive::{self, Checked};
 use super::folder;

@@ -30,7 +30,7 @@ pub async fn put(dir: &Path, name: &str, source: &Path) -> io::Result<()> {
     let file = File::options().write(true).create_new(true).mode(0o600).open(&unfinished).await?;
     let (mut source, mut file) = (File::open(source).await?.into_std().await, file.into_std().await);
     let copy = move || io::copy(&mut source, &mut file).and_then(|_| file.sync_all());
-    if let Err(error) = tokio::task::spawn_blocking(copy).await? {
+    if let Err(error) = balsa_base::task::spawn_blocking(copy).await? {
         // If this fails too, retention removes the file later.
         let _ = fs::remove_file(&unfinished).await;
         return Err(error);

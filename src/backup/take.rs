@@ -42,7 +42,7 @@ pub async fn take(
     let snapshot = snapshot(member, &scratch, content).await.context("take a snapshot of the store")?;
     // Otherwise the snapshot could hold a Secret whose key the backup lacks.
     ensure!(keys == read_keys(layout)?, "the cluster's keys changed during the backup: take it again");
-    let packed = tokio::task::spawn_blocking(move || {
+    let packed = balsa_base::task::spawn_blocking(move || {
         archive::encrypt(archive::write(&manifest, &keys, &snapshot, &scratch)?, &recipients, &scratch)
     });
     let (archive, secret) =

@@ -19,7 +19,7 @@ impl Digest {
     #[expect(clippy::disallowed_methods, reason = "runs on a blocking thread")]
     pub async fn of(path: &Path) -> Result<Self> {
         let owned = path.to_owned();
-        let hashed = tokio::task::spawn_blocking(move || Self::of_file(std::fs::File::open(owned)?));
+        let hashed = balsa_base::task::spawn_blocking(move || Self::of_file(std::fs::File::open(owned)?));
         hashed.await?.with_context(|| format!("read {}", path.display()))
     }
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::{Result, ensure};
+use balsa_base::task::spawn_blocking;
 use balsa_client::ResourceType;
-use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
 use super::cluster::Cluster;

@@ -22,7 +22,7 @@ pub async fn duty(context: DutyContext) -> Result<()> {
     loop {
         let text = serde_json::to_string(&*reports.borrow_and_update())?;
         let path = context.settings.layout.report_file();
-        if let Err(error) = tokio::task::spawn_blocking(move || write_private(&path, &text)).await? {
+        if let Err(error) = balsa_base::task::spawn_blocking(move || write_private(&path, &text)).await? {
             tracing::warn!(%error, "balsa status on this machine shows an old report");
         }
         reports.changed().await?;

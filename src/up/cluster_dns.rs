@@ -5,6 +5,7 @@
 use std::net::IpAddr;
 
 use anyhow::{Context, Result};
+use balsa_client::shared_codecs::from_value;
 use balsa_client::{Client, Error};
 use k8s_openapi::api::core::v1::Service;
 use serde_json::json;
@@ -46,7 +47,7 @@ fn service(address: IpAddr) -> Service {
             ],
         },
     });
-    serde_json::from_value(object).expect("a Service written by hand has the fields of one")
+    from_value(object).expect("a Service written by hand has the fields of one")
 }
 
 #[cfg(test)]

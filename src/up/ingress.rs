@@ -1,6 +1,7 @@
 //! The objects that the ingress controller needs: its rights, and the IngressClass `balsa`.
 
 use anyhow::{Context, Result};
+use balsa_client::shared_codecs::from_value;
 use balsa_client::{Client, ListOptions, ObjectRef, Resource};
 use balsa_ingress::{CONTROLLER, IS_DEFAULT_CLASS, LEASE, LEASE_NAMESPACE};
 use k8s_openapi::api::networking::v1::{Ingress, IngressClass};
@@ -70,6 +71,6 @@ async fn create_class(api: &Client) -> Result<()> {
         },
         "spec": { "controller": CONTROLLER },
     });
-    api.create(&serde_json::from_value::<IngressClass>(class)?).await?;
+    api.create(&from_value::<IngressClass>(class)?).await?;
     Ok(())
 }

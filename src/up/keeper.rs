@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
+use balsa_base::task::SpawnBoxed;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -39,22 +40,22 @@ impl Keeper {
 
 fn spawn_all(context: &DutyContext, view: watch::Sender<View>) -> JoinSet<Result<()>> {
     let mut duties = JoinSet::new();
-    duties.spawn(super::chaos::executor_duty(context.clone()));
-    duties.spawn(super::chaos::controller_duty(context.clone()));
-    duties.spawn(crate::upgrade::duty::run(context.clone()));
-    duties.spawn(super::role_label::duty(context.clone()));
-    duties.spawn(crate::status::local_report::duty(context.clone()));
-    duties.spawn(crate::manifests::run(context.clone()));
-    duties.spawn(crate::vip::run(context.clone()));
-    duties.spawn(crate::addons::foreign_cni::duty(context.clone()));
-    duties.spawn(super::preflight::firewall::duty(context.clone()));
-    duties.spawn(crate::backup_schedule::run(context.clone()));
-    duties.spawn(crate::after_restore::fence::run(context.clone()));
-    duties.spawn(crate::after_restore::endpoint::run(context.clone()));
-    duties.spawn(crate::after_restore::spare::run(context.clone()));
-    duties.spawn(crate::after_restore::others::print_lines(context.clone()));
-    duties.spawn(super::shared_config::run(context.clone()));
-    duties.spawn(crate::certs::duty::run(context.clone()));
-    duties.spawn(crate::sync::run(context.clone(), view));
+    duties.spawn_boxed(super::chaos::executor_duty(context.clone()));
+    duties.spawn_boxed(super::chaos::controller_duty(context.clone()));
+    duties.spawn_boxed(crate::upgrade::duty::run(context.clone()));
+    duties.spawn_boxed(super::role_label::duty(context.clone()));
+    duties.spawn_boxed(crate::status::local_report::duty(context.clone()));
+    duties.spawn_boxed(crate::manifests::run(context.clone()));
+    duties.spawn_boxed(crate::vip::run(context.clone()));
+    duties.spawn_boxed(crate::addons::foreign_cni::duty(context.clone()));
+    duties.spawn_boxed(super::preflight::firewall::duty(context.clone()));
+    duties.spawn_boxed(crate::backup_schedule::run(context.clone()));
+    duties.spawn_boxed(crate::after_restore::fence::run(context.clone()));
+    duties.spawn_boxed(crate::after_restore::endpoint::run(context.clone()));
+    duties.spawn_boxed(crate::after_restore::spare::run(context.clone()));
+    duties.spawn_boxed(crate::after_restore::others::print_lines(context.clone()));
+    duties.spawn_boxed(super::shared_config::run(context.clone()));
+    duties.spawn_boxed(crate::certs::duty::run(context.clone()));
+    duties.spawn_boxed(crate::sync::run(context.clone(), view));
     duties
 }

@@ -1,6 +1,7 @@
 //! The StorageClass `balsa-local`, so that claims work on a new cluster. `examples/local-storage.yaml` has the same objects.
 
 use anyhow::{Context, Result};
+use balsa_client::shared_codecs::from_value;
 use balsa_client::{Client, ListOptions, Resource};
 use balsa_controllers::local_volume::PROVISIONER;
 use k8s_openapi::api::storage::v1::{CSIDriver, StorageClass};
@@ -35,7 +36,7 @@ async fn create_missing(client: &Client) -> Result<()> {
 }
 
 async fn create<K: Resource>(client: &Client, object: Value) -> Result<()> {
-    match client.create(&serde_json::from_value::<K>(object)?).await {
+    match client.create(&from_value::<K>(object)?).await {
         Err(error) if !error.is_already_exists() => {
             Err(error).with_context(|| format!("create the {} of local storage", K::KIND))
         }

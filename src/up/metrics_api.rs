@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result};
 use balsa_client::Client;
+use balsa_client::shared_codecs::from_value;
 use k8s_openapi::api::rbac::v1::ClusterRole;
 use serde_json::json;
 
@@ -15,7 +16,7 @@ pub async fn ensure(api: &Client) -> Result<()> {
         },
         "rules": [{ "apiGroups": ["metrics.k8s.io"], "resources": ["nodes", "pods"], "verbs": ["get", "list", "watch"] }],
     });
-    match api.create(&serde_json::from_value::<ClusterRole>(role)?).await {
+    match api.create(&from_value::<ClusterRole>(role)?).await {
         Err(error) if !error.is_already_exists() => Err(error).context("create the ClusterRole"),
         Ok(_) | Err(_) => Ok(()),
     }

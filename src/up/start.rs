@@ -62,7 +62,7 @@ async fn start(settings: &Arc<Settings>, parts: &mut Parts) -> Result<()> {
             });
         } else {
             if settings.state.cluster.exposes_metrics {
-                tokio::spawn(balsa_network::metrics_port::serve(place.address));
+                balsa_base::task::spawn(balsa_network::metrics_port::serve(place.address));
             }
             parts.start(Part::NodeAgent, |ready, token| balsa_nodeagent::run(config, ready, token));
         }

@@ -83,7 +83,7 @@ impl Directory {
                 }
                 now
             };
-            seen = tokio::task::spawn_blocking(look).await.unwrap_or_default();
+            seen = balsa_base::task::spawn_blocking(look).await.unwrap_or_default();
         }
     }
 

@@ -121,7 +121,7 @@ impl Aggregator {
         let backend = backend.map(|backend| {
             tracing::info!(api_service = backend.name, "an API service is followed");
             let follower = Follower { api: self.api.clone(), backend: backend.clone(), news: news.clone() };
-            let task = AbortOnDropHandle::new(tokio::spawn(follower.run()));
+            let task = AbortOnDropHandle::new(balsa_base::task::spawn(follower.run()));
             Service { backend, documents: Documents::default(), _follower: task }
         });
         let spec = value["spec"].take();

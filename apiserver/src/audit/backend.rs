@@ -119,7 +119,7 @@ impl Backend {
 /// Files are written on a thread that may wait for the disk.
 async fn write(target: Target, batch: &[Queued]) -> (Target, Result<(), String>) {
     let lines: Vec<u8> = batch.iter().flat_map(|event| event.text.iter().copied()).collect();
-    let written = tokio::task::spawn_blocking(move || {
+    let written = balsa_base::task::spawn_blocking(move || {
         let (target, written) = match target {
             Target::File(mut file) => {
                 let written = file.write(&lines);

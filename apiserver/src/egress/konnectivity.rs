@@ -91,7 +91,7 @@ pub async fn dial(socket: UnixStream, address: &str) -> io::Result<Stream> {
         return Err(io::Error::other(error));
     }
     let (near, far) = tokio::io::duplex(BUFFER_BYTES);
-    tokio::spawn(relay(id, far, incoming, outgoing));
+    balsa_base::task::spawn(relay(id, far, incoming, outgoing));
     Ok(Box::new(near))
 }
 

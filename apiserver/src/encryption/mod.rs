@@ -149,7 +149,7 @@ impl Rules {
             if let Err(why) = plugin.check().await {
                 tracing::warn!(why, "a KMS plugin is not healthy yet");
             }
-            tokio::spawn(plugin.clone().follow(end.clone()));
+            balsa_base::task::spawn(plugin.clone().follow(end.clone()));
         }
         Rules {
             providers: rules.providers,

@@ -52,7 +52,7 @@ where
     let share = api.flow.capacity().grpc.take(caller.consumer(), buffer_bytes)?;
     let (out, answers) = outbox::channel(share);
     let session = Session { api, caller, out, subscriptions: HashMap::new(), progress: Arc::default() };
-    tokio::spawn(session.run(requests, shutdown).in_current_span());
+    balsa_base::task::spawn(session.run(requests, shutdown).in_current_span());
     Ok(answers)
 }
 
@@ -119,7 +119,7 @@ impl Session {
             let _share = share;
             subscription.run(opening, token).await;
         };
-        tokio::spawn(watching.instrument(watch_span()));
+        balsa_base::task::spawn(watching.instrument(watch_span()));
     }
 
     fn make_room(&mut self, create: &pb::WatchCreate) -> Result<Share, ApiError> {

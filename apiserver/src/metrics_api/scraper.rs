@@ -58,7 +58,7 @@ impl Scraper {
         let (result, scrape) = watch::channel(None);
         nodes.insert(node.to_owned(), scrape.clone());
         let (node, connections) = (node.to_owned(), self.connections.clone());
-        tokio::spawn(async move {
+        balsa_base::task::spawn(async move {
             let figures = measure(&connections, &earlier, fetch).await.unwrap_or_else(|error| {
                 tracing::warn!(node, error, "the Metrics API cannot read a node's usage");
                 Figures::default()

@@ -27,5 +27,5 @@ pub fn start(client: OnUpgrade, backend: OnUpgrade, open: Extensions) {
             tracing::debug!(%error, "tunnel ended");
         }
     };
-    tokio::spawn(copying.in_current_span());
+    balsa_base::task::spawn(copying.in_current_span());
 }

@@ -75,7 +75,7 @@ pub async fn logs(
         headers.insert(SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(protocol));
     }
     let open = request.extensions().clone();
-    tokio::spawn(async move {
+    balsa_base::task::spawn(async move {
         // The request's audit events and its share of the connections end with it.
         let _open = open;
         let Ok(client) = hyper::upgrade::on(request).await else { return };

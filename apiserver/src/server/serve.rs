@@ -66,7 +66,7 @@ fn spawn_connection(
     });
     let mut connection =
         Box::pin(builder(streams).serve_connection_with_upgrades(TokioIo::new(stream), service).into_owned());
-    tokio::spawn(async move {
+    balsa_base::task::spawn(async move {
         tokio::select! {
             ended = &mut connection => ended.unwrap_or_else(|error| tracing::debug!(error, "connection ended")),
             () = turn.comes() => {

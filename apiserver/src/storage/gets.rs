@@ -51,7 +51,7 @@ impl Store {
         if gets.callers < limits::GET_CALLS {
             gets.callers += 1;
             let store = self.clone();
-            tokio::spawn(async move {
+            balsa_base::task::spawn(async move {
                 while let Some(batch) = store.next_gets() {
                     store.answer_gets(batch).await;
                 }

@@ -190,7 +190,7 @@ fn has_another_version(kind: &Kind, given: &[Given]) -> bool {
 fn until_sent(place: Arc<Place>) -> DropGuard {
     let sent = CancellationToken::new();
     let until = sent.clone().cancelled_owned();
-    tokio::spawn(async move {
+    balsa_base::task::spawn(async move {
         // Both ends give it back.
         let _ = tokio::time::timeout(limits::WATCH_SEAT_TIMEOUT, until).await;
         drop(place);

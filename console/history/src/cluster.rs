@@ -161,7 +161,8 @@ impl Cluster {
         let response = tokio::time::timeout(RESPONSE_TIMEOUT, self.client.request_text(request));
         let text =
             response.await.context("wait for the API server")?.map_err(|error| failure(error, &path))?;
-        serde_json::from_str(&text).context("read the server's response")
+        // From bytes, as everywhere else: `from_str` would compile each decoder again.
+        serde_json::from_slice(text.as_bytes()).context("read the server's response")
     }
 
     /// The time of a revision is that of the namespace's last change up to it.

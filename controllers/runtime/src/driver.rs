@@ -138,7 +138,7 @@ impl Drop for ActiveKey<'_> {
             Some(rest) => {
                 let (queue, key) = (self.queue.clone(), self.key.clone());
                 // Changes that arrive meanwhile are remembered: to the queue the key is still in hand.
-                tokio::spawn(async move {
+                balsa_base::task::spawn(async move {
                     tokio::time::sleep(rest).await;
                     queue.done(&key);
                 });

@@ -33,7 +33,7 @@ impl Recorder {
     pub fn start(client: Client, component: &'static str, shutdown: CancellationToken) -> Self {
         let start = |_| {
             let (notes, inbox) = mpsc::channel(NOTES_QUEUED);
-            tokio::spawn(
+            balsa_base::task::spawn(
                 Scribe { client: client.clone(), known: HashMap::new() }.run(inbox, shutdown.clone()),
             );
             notes

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use balsa_client::shared_codecs::from_value;
 use futures::FutureExt;
 use k8s_openapi::api::core::v1::{Node, Pod};
 use serde_json::json;
@@ -61,7 +62,7 @@ fn node(number: usize) -> Node {
         "metadata": { "name": name, "labels": { HOST: name, ZONE: format!("zone-{}", number % 3) } },
         "status": { "allocatable": { "cpu": "32", "memory": "128Gi", "pods": "110" }, "images": images },
     });
-    serde_json::from_value(node).expect("the JSON above is a node")
+    from_value(node).expect("the JSON above is a node")
 }
 
 fn pod(number: usize, node: Option<String>, load: Load) -> Pod {
@@ -83,7 +84,7 @@ fn pod(number: usize, node: Option<String>, load: Load) -> Pod {
     }
     let name = format!("pod-{number}");
     let meta = json!({ "name": name, "uid": name, "namespace": "default", "labels": labels(number) });
-    serde_json::from_value(json!({ "metadata": meta, "spec": spec })).expect("the JSON above is a pod")
+    from_value(json!({ "metadata": meta, "spec": spec })).expect("the JSON above is a pod")
 }
 
 #[cfg(test)]

@@ -56,9 +56,9 @@ impl Kinds for Feeds<'_> {
             object.metadata_mut().managed_fields = None;
             digest(object)
         });
-        tokio::spawn(forward(K::KIND, reflector.subscribe(), intake, self.changes.clone()));
+        balsa_base::task::spawn(forward(K::KIND, reflector.subscribe(), intake, self.changes.clone()));
         let (client, changes, shutdown) = (self.client.clone(), self.changes.clone(), self.shutdown.clone());
-        tokio::spawn(self.shutdown.clone().run_until_cancelled_owned(async move {
+        balsa_base::task::spawn(self.shutdown.clone().run_until_cancelled_owned(async move {
             let mut version = promoted::version::<K>();
             if version != K::VERSION {
                 match promoted::served_version::<K>(&discover(&client).await) {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use balsa_client::Resource;
+use balsa_client::shared_codecs::from_value;
 use balsa_controller_runtime::object::{controller_reference, label, name_of};
 use balsa_controller_runtime::world::World;
 use balsa_controller_runtime::world::action::Action;
@@ -100,7 +101,7 @@ pub fn hash_of(revision: &ControllerRevision) -> &str {
 pub fn template_of(revision: &ControllerRevision) -> Option<PodTemplateSpec> {
     let mut template = revision.data.0.pointer("/spec/template")?.clone();
     template.as_object_mut()?.remove("$patch");
-    serde_json::from_value(template).ok()
+    from_value(template).ok()
 }
 
 fn hash(set: &impl Revised) -> String {

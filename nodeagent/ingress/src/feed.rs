@@ -58,8 +58,8 @@ impl<K: Send + Sync + 'static> Feed<K> {
         let Source { client, changed } = self.source.clone();
         let mut reflector = (self.make)(client);
         let (store, mut events, stop) = (reflector.store(), reflector.subscribe(), CancellationToken::new());
-        tokio::spawn(reflector.run(stop.clone()));
-        tokio::spawn(async move {
+        balsa_base::task::spawn(reflector.run(stop.clone()));
+        balsa_base::task::spawn(async move {
             while events.recv().await.is_some() {
                 changed.notify_one();
             }

@@ -75,7 +75,7 @@ impl Ports {
         let listener = socket.listen(LISTEN_BACKLOG).and_then(|()| TcpListener::from_std(socket.into()));
         let listener = listener.map_err(|error| self.postpone(port, &error, now))?;
         let stop = CancellationToken::new();
-        let task = tokio::spawn(proxy::accept(self.proxy.clone(), listener, stop.clone()));
+        let task = balsa_base::task::spawn(proxy::accept(self.proxy.clone(), listener, stop.clone()));
         self.open.insert(port, (stop.drop_guard(), task));
         self.waiting.remove(&port);
         tracing::info!(port, "listening");

@@ -129,7 +129,7 @@ impl Controller {
         let target_ports = self.target_ports.clone();
         let input = Input { world, roster, target_ports, http_port, https_port, now: jiff::Timestamp::now() };
         // The hook has logged a panic, and the former table goes on serving.
-        let Ok(plan) = tokio::task::spawn_blocking(move || plan(&input)).await else { return };
+        let Ok(plan) = balsa_base::task::spawn_blocking(move || plan(&input)).await else { return };
         let wanted = plan.table.keys().copied().collect();
         self.proxy.install(plan.table);
         let failed = self.ports.align(&wanted, Instant::now()).await;

@@ -2,11 +2,9 @@
 
 use std::net::IpAddr;
 
+use balsa_base::http_server::answer_once;
 use balsa_base::listener::{Connections, Limits};
-use http::{Request, Response};
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
-use hyper_util::rt::TokioIo;
+use http::Response;
 use prometheus_client::registry::Registry;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
@@ -25,16 +23,14 @@ pub async fn serve(address: IpAddr) {
     };
     let (connections, mut tasks) = (Connections::new(Limits::FEW_CLIENTS), JoinSet::new());
     loop {
-        // A connection carries one request, so the deadline for the first request stays in force.
         let stream = connections.accept(&listener).await.stream;
         while tasks.try_join_next().is_some() {}
-        let respond = service_fn(|request| std::future::ready(response(&request)));
-        tasks.spawn(http1::Builder::new().keep_alive(false).serve_connection(TokioIo::new(stream), respond));
+        tasks.spawn(answer_once(stream, Box::new(response)));
     }
 }
 
-fn response<B>(request: &Request<B>) -> http::Result<Response<String>> {
-    if request.uri().path() != "/metrics" {
+fn response(path: &str) -> http::Result<Response<String>> {
+    if path != "/metrics" {
         return Response::builder().status(404).body(String::new());
     }
     let (mut registry, mut text) = (Registry::default(), String::new());

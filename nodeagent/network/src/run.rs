@@ -7,6 +7,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
+use balsa_base::task::SpawnBoxed;
 use balsa_client::{Client, ClientConfig};
 use futures::future::BoxFuture;
 use tokio::sync::watch;
@@ -78,7 +79,7 @@ pub fn start_policies<'a>(
         }
         let dns = dns_address(config).into_iter().collect();
         let (enforcer, policies) = Enforcer::new(client.clone(), config.node_name.clone(), dns);
-        tasks.spawn(shutdown.clone().run_until_cancelled_owned(enforcer.run()));
+        tasks.spawn_boxed(shutdown.clone().run_until_cancelled_owned(enforcer.run()));
         policies
     })
 }
@@ -134,13 +135,13 @@ async fn start_enabled(
     let balanced = proxy.as_ref().map(Proxy::balanced);
     if let Some(proxy) = proxy {
         let contact = Contact::new(client.clone(), config.node_name.clone());
-        tasks.spawn(announce::run(proxy.balanced(), contact, shutdown.clone()));
-        tasks.spawn(proxy::serve_health_ports(proxy.balanced()));
-        tasks.spawn(proxy.run(shutdown.clone()));
+        tasks.spawn_boxed(announce::run(proxy.balanced(), contact, shutdown.clone()));
+        tasks.spawn_boxed(proxy::serve_health_ports(proxy.balanced()));
+        tasks.spawn_boxed(proxy.run(shutdown.clone()));
     }
     if let Some(dns) = dns {
         let shutdown = shutdown.clone();
-        tasks.spawn(async move {
+        tasks.spawn_boxed(async move {
             if let Err(stopped) = dns.run(shutdown).await {
                 error!(error = &stopped as &dyn std::error::Error, "cluster DNS ended");
             }

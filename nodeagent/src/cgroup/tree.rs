@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use tokio::task::spawn_blocking;
+use balsa_base::task::spawn_blocking;
 use tracing::warn;
 
 use super::{CLASSES, Driver, Hierarchy, KUBEPODS, Limit, systemd};

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 
+use balsa_base::task::SpawnBoxed;
 use balsa_network::pod_network::Mode;
 use balsa_network::pod_network::cni::attachment::Attachment;
 use balsa_network::pod_network::cni::chain::Chain;
@@ -41,15 +42,15 @@ pub fn start(
     shutdown: &CancellationToken,
 ) -> watch::Receiver<Readiness> {
     let folders = super::folders(config);
-    tasks.spawn(shutdown.clone().run_until_cancelled_owned(folders.clone().keep_links()));
+    tasks.spawn_boxed(shutdown.clone().run_until_cancelled_owned(folders.clone().keep_links()));
     if config.services.network_mode() == Mode::Off {
         return of_runtime;
     }
     let (status_in, status) = watch::channel(None);
     let (merged_in, merged) = watch::channel(of_runtime.borrow().clone());
     let upkeep = Upkeep { folders, shared: shared.clone(), checked: BTreeSet::new() };
-    tasks.spawn(shutdown.clone().run_until_cancelled_owned(upkeep.run(status_in)));
-    tasks.spawn(shutdown.clone().run_until_cancelled_owned(merge(of_runtime, status, merged_in)));
+    tasks.spawn_boxed(shutdown.clone().run_until_cancelled_owned(upkeep.run(status_in)));
+    tasks.spawn_boxed(shutdown.clone().run_until_cancelled_owned(merge(of_runtime, status, merged_in)));
     merged
 }
 

@@ -135,7 +135,7 @@ impl Devices {
             devices.inventory.load()?;
             Ok(devices)
         };
-        tokio::task::spawn_blocking(open).await.expect("reading files does not panic")
+        balsa_base::task::spawn_blocking(open).await.expect("reading files does not panic")
     }
 
     /// Serves the sockets and keeps the timers. Never returns.

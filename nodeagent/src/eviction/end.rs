@@ -1,7 +1,7 @@
 //! Ends a pod by the node's own decision, for an eviction or a shutdown.
 
+use balsa_base::task::spawn_blocking;
 use k8s_openapi::api::core::v1::Pod;
-use tokio::task::spawn_blocking;
 
 use crate::admission::Ledger;
 use crate::limits;

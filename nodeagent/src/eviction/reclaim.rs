@@ -9,7 +9,7 @@ use crate::worker::task::Shared;
 /// The logs go first, because the runtime needs free space to remove a container.
 pub async fn ended_pod(shared: &Shared, uid: &str) {
     let (paths, owned) = (shared.paths.clone(), uid.to_owned());
-    tokio::task::spawn_blocking(move || paths.remove_logs(&owned)).await.ok();
+    balsa_base::task::spawn_blocking(move || paths.remove_logs(&owned)).await.ok();
     if let Err(error) = dead_containers(shared.runtime.as_ref(), uid).await {
         warn!(%error, uid, "the containers of an ended pod were not removed");
     }

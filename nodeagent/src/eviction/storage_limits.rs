@@ -54,7 +54,7 @@ async fn offenders(shared: Arc<Shared>, pods: Vec<Arc<Pod>>) -> Result<Vec<(Arc<
         stats = shared.runtime.container_stats().await?;
         stats.retain(|stats| stats.attributes.as_ref().is_some_and(|it| running.contains(&it.id)));
     }
-    let measuring = tokio::task::spawn_blocking(move || {
+    let measuring = balsa_base::task::spawn_blocking(move || {
         let meter = Meter { shared: &shared, stats: &stats, image_fs: None };
         pods.into_iter().filter_map(|pod| offence(&pod, &meter.storage(&pod)).map(|why| (pod, why))).collect()
     });

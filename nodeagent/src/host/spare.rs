@@ -46,7 +46,7 @@ impl Spare {
             let file = File::options().append(true).create(true).open(path)?;
             Ok(fallocate(file, FallocateFlags::empty(), 0, limits::SPARE_BYTES.cast_signed())?)
         };
-        if let Ok(Err(error)) = tokio::task::spawn_blocking(allocate).await {
+        if let Ok(Err(error)) = balsa_base::task::spawn_blocking(allocate).await {
             debug!(%error, "no disk space is held back");
         }
     }

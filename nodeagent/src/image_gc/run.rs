@@ -96,7 +96,7 @@ impl Collector {
 
     async fn round(&self) {
         let folder = self.shared.runtime.image_fs_path().await;
-        let disk = tokio::task::spawn_blocking(move || signals::bytes(&folder?)).await.ok().flatten();
+        let disk = balsa_base::task::spawn_blocking(move || signals::bytes(&folder?)).await.ok().flatten();
         let wanted = disk.map_or(0, |(available, total)| self.policy.bytes_to_free(available, total));
         if self.free(wanted).await < wanted {
             let message = format!(

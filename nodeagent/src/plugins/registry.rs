@@ -117,7 +117,7 @@ async fn watch_folder(root_dir: &Path, found: &watch::Sender<HashSet<Socket>>) {
     loop {
         let (root, watches) = (root_dir.to_owned(), events.as_ref().map(EventStream::watches));
         let look = move || (arm(&root, watches), sockets(&root.join(FOLDER)));
-        let Ok((armed, sockets)) = tokio::task::spawn_blocking(look).await else { return };
+        let Ok((armed, sockets)) = balsa_base::task::spawn_blocking(look).await else { return };
         found.send_replace(sockets);
         if let (true, Err(error)) = (std::mem::replace(&mut was_watched, armed.is_ok()), armed) {
             warn!(%error, "the folder {FOLDER} cannot be watched, and is polled");

@@ -21,7 +21,7 @@ pub async fn add(paths: &Paths, pod: &Pod, container: &str, attempt: u32, id: &s
     let (folder, log) = (folder(paths), paths.log_file(pod, container, attempt));
     let link = folder.join(format!("{stem:.STEM_BYTES$}.log"));
     #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
-    let made = tokio::task::spawn_blocking(move || {
+    let made = balsa_base::task::spawn_blocking(move || {
         fs::create_dir_all(&folder)?;
         let is_old = |target: &Path| {
             let number = target.file_stem().and_then(|stem| stem.to_str()?.parse().ok());

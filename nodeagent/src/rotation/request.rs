@@ -57,7 +57,7 @@ pub async fn answer(client: Client, name: &str) -> Result<Vec<u8>, &'static str>
     let scope = Scope { field_selector: format!("metadata.name={name}"), ..Scope::default() };
     let mut reflector = Reflector::<Csr>::new(client, scope);
     let (store, mut events, stop) = (reflector.store(), reflector.subscribe(), CancellationToken::new());
-    tokio::spawn(reflector.run(stop.clone()));
+    balsa_base::task::spawn(reflector.run(stop.clone()));
     let _stop = stop.drop_guard();
     while events.recv().await.is_some() {
         let Some(status) = store.list().pop().and_then(|csr| csr.status.clone()) else { continue };

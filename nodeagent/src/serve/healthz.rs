@@ -1,11 +1,8 @@
 //! Serves health checks and metrics in plain HTTP: `healthzPort`, and the ports of the proxy.
 
+use balsa_base::http_server::answer_once;
 use balsa_base::listener::{Connections, Limits};
-use http::{Request, Response};
-use hyper::body::Incoming;
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
-use hyper_util::rt::TokioIo;
+use http::Response;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
@@ -24,14 +21,10 @@ pub async fn run(listener: TcpListener, page: impl Fn(&str) -> Page + Clone + Se
         Connections::new(Limits { anonymous: limits::HEALTHZ_CONNECTIONS, ..Limits::FEW_CLIENTS });
     let mut tasks = JoinSet::new();
     loop {
-        // A connection carries one request, so the deadline for the first request stays in force.
         let stream = connections.accept(&listener).await.stream;
         while tasks.try_join_next().is_some() {}
         let page = page.clone();
-        let respond = service_fn(move |request: Request<Incoming>| {
-            std::future::ready(response(page(request.uri().path())))
-        });
-        tasks.spawn(http1::Builder::new().keep_alive(false).serve_connection(TokioIo::new(stream), respond));
+        tasks.spawn(answer_once(stream, Box::new(move |path| response(page(path)))));
     }
 }
 

@@ -5,6 +5,7 @@
 
 use std::net::SocketAddr;
 
+use balsa_base::task::SpawnBoxed;
 use balsa_client::{Client, Reflector, Scope};
 use balsa_network::proxy::{Balanced, ProxyMode};
 use jiff::Timestamp;
@@ -42,11 +43,11 @@ impl Ports {
     ) -> Result<(), Error> {
         if let Some(address) = self.metrics {
             let listener = self.open("metricsBindAddress", address).await?;
-            tasks.spawn(
-                shutdown
-                    .clone()
-                    .run_until_cancelled_owned(serve(listener, address, move |path| metrics(path, mode))),
-            );
+            tasks.spawn_boxed(shutdown.clone().run_until_cancelled_owned(serve(
+                listener,
+                address,
+                move |path| metrics(path, mode),
+            )));
         }
         if let Some(address) = self.health {
             let listener = self.open("healthzBindAddress", address).await?;
@@ -70,7 +71,7 @@ impl Ports {
                 });
                 Some((if passes { 200 } else { 503 }, body.to_string()))
             };
-            tasks.spawn(shutdown.clone().run_until_cancelled_owned(serve(listener, address, page)));
+            tasks.spawn_boxed(shutdown.clone().run_until_cancelled_owned(serve(listener, address, page)));
         }
         Ok(())
     }

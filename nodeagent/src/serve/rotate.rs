@@ -42,7 +42,9 @@ pub async fn run(runtime: Arc<dyn Runtime>, paths: Paths, policy: Policy, shutdo
 
 async fn look(runtime: &dyn Runtime, paths: &Paths, policy: Policy) {
     let paths = paths.clone();
-    for (uid, path) in tokio::task::spawn_blocking(move || sweep(&paths, policy)).await.unwrap_or_default() {
+    for (uid, path) in
+        balsa_base::task::spawn_blocking(move || sweep(&paths, policy)).await.unwrap_or_default()
+    {
         if let Some(id) = writer(runtime, &uid, &path).await
             && let Err(error) = rotate(runtime, &id, &path, policy).await
         {
@@ -113,7 +115,7 @@ async fn rotate(runtime: &dyn Runtime, id: &str, path: &Path, policy: Policy) ->
     }
     info!(log = %path.display(), "log rotated");
     let path = path.to_owned();
-    let thinned = tokio::task::spawn_blocking(move || thin_out(&path, policy)).await;
+    let thinned = balsa_base::task::spawn_blocking(move || thin_out(&path, policy)).await;
     thinned.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }
 

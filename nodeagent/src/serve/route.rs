@@ -267,7 +267,7 @@ async fn system_log(path: String, asked: &Asked) -> Answer {
             "log queries are not supported: ask for /logs/FILE".to_owned(),
         ));
     }
-    let open = tokio::task::spawn_blocking(move || system_logs::open(system_logs::ROOT.as_ref(), &path));
+    let open = balsa_base::task::spawn_blocking(move || system_logs::open(system_logs::ROOT.as_ref(), &path));
     match open.await.map_err(broken)? {
         Ok(Entry::Directory(page)) => Ok(typed("text/html; charset=utf-8", full(page))),
         Ok(Entry::File(file)) => {
@@ -334,7 +334,7 @@ async fn container_logs(context: &Arc<Context>, name: Name<'_>, asked: &Asked) -
     }
     let (sender, receiver) = logs::channel();
     let source = logs::Source { path, container_id: chosen.id };
-    tokio::spawn(logs::copy(context.clone(), source, options, sender));
+    balsa_base::task::spawn(logs::copy(context.clone(), source, options, sender));
     Ok(log_text(receiver))
 }
 
@@ -354,7 +354,7 @@ async fn whole_log(context: &Context, name: [&str; 4], asked: &Asked) -> Answer 
         invalid("the container printed nothing, or its node no longer has the log".to_owned())
     })?;
     let (sender, receiver) = logs::channel();
-    tokio::spawn(log.copy(options, sender));
+    balsa_base::task::spawn(log.copy(options, sender));
     Ok(log_text(receiver))
 }
 

@@ -55,7 +55,7 @@ pub(super) async fn join(mut request: Request<Incoming>, url: &str, protocol: Pr
         return response;
     }
     let client = hyper::upgrade::on(&mut request);
-    tokio::spawn(async move {
+    balsa_base::task::spawn(async move {
         let joined = async {
             let (client, runtime) = tokio::try_join!(client, hyper::upgrade::on(answer))?;
             let (mut client, mut runtime) = (TokioIo::new(client), TokioIo::new(runtime));

@@ -111,7 +111,7 @@ impl Fleet {
         self.registered.lock().push((place.name.clone(), found.metadata.uid));
         let client = identity::client(&self.admin, &self.simulation.admin, &place.name).await?;
         let addresses = place.addresses.map(Ipv4Addr::from_bits).collect();
-        tokio::spawn(self.stop.clone().run_until_cancelled_owned(node::run(
+        balsa_base::task::spawn(self.stop.clone().run_until_cancelled_owned(node::run(
             self.clone(),
             place.name,
             addresses,

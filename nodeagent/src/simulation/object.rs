@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use anyhow::{Result, ensure};
+use balsa_client::shared_codecs::from_value;
 use balsa_client::{Client, ObjectRef, Patch};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, NodeCondition, NodeSystemInfo, Taint};
@@ -52,7 +53,7 @@ pub fn node(Place { name, pool, zone, .. }: &Place, endpoint: SocketAddr, is_tai
 /// The administrator does it, since a node may not give itself every label. A Node of an earlier simulation keeps its labels and taints.
 pub async fn register(admin: &Client, wanted: &Value) -> Result<Node> {
     let name = wanted["metadata"]["name"].as_str().unwrap_or_default();
-    let found: Node = match admin.create(&serde_json::from_value::<Node>(wanted.clone())?).await {
+    let found: Node = match admin.create(&from_value::<Node>(wanted.clone())?).await {
         Err(error) if error.is_already_exists() => admin.get("", name).await?,
         created => return Ok(created?),
     };

@@ -76,7 +76,7 @@ impl Server {
         loop {
             let (stream, acceptor) = (self.connections.accept(&listener).await.stream, self.acceptor.clone());
             let peer = Peer { link: link.clone(), node_name: node_name.to_owned(), asks: asks.clone() };
-            tokio::spawn(tokio::time::timeout(limits::SERVER_HANDSHAKE, async move {
+            balsa_base::task::spawn(tokio::time::timeout(limits::SERVER_HANDSHAKE, async move {
                 let stream = acceptor.accept(stream).await.ok()?;
                 let user = stream
                     .get_ref()

@@ -66,7 +66,7 @@ impl Usage {
             Snapshot::of_runtime(shared.runtime.as_ref()).await.map_err(|it| it.to_string())?;
         let image_fs = shared.runtime.image_fs_path().await.unwrap_or_else(|| shared.paths.root_dir.clone());
         let container_fs = shared.runtime.container_fs().await;
-        let read = tokio::task::spawn_blocking(move || {
+        let read = balsa_base::task::spawn_blocking(move || {
             kernel::add(&mut snapshot, &shared, &pods, &image_fs, container_fs.as_ref());
             snapshot
         });

@@ -141,7 +141,7 @@ async fn request(
         link.service_account(&ObjectKey::new(facts::namespace(pod), account)).await?.metadata.uid;
     let node_uid = link.node(node).await?.metadata.uid;
     let key_type = source.key_type.clone();
-    let (key, stub) = tokio::task::spawn_blocking(move || key_and_stub(&key_type)).await??;
+    let (key, stub) = balsa_base::task::spawn_blocking(move || key_and_stub(&key_type)).await??;
     let (name, uid) = (facts::name(pod).to_owned(), facts::uid(pod).to_owned());
     let spec = PodCertificateRequestSpec {
         signer_name: source.signer_name.clone(),

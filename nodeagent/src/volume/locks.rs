@@ -43,7 +43,7 @@ impl Held {
     /// Runs `work` to its end, also if the caller is dropped.
     pub async fn to_the_end<T: Send + 'static>(&self, work: impl Future<Output = T> + Send + 'static) -> T {
         let guard = self.0.clone();
-        joined(tokio::spawn(async move {
+        joined(balsa_base::task::spawn(async move {
             let _guard = guard;
             work.await
         }))

@@ -108,7 +108,7 @@ impl Volumes {
             return;
         }
         let measurement = self.measure(&meter);
-        let task = tokio::spawn(async move {
+        let task = balsa_base::task::spawn(async move {
             let space = measurement.await;
             (*meter.last.lock(), *measured_at) = (space, Some(Instant::now()));
         });
@@ -119,7 +119,9 @@ impl Volumes {
         match &meter.method {
             &Method::Kernel(read) => {
                 let path = meter.path.clone();
-                tokio::task::spawn_blocking(move || read(&path)).map(|space| space.ok().flatten()).boxed()
+                balsa_base::task::spawn_blocking(move || read(&path))
+                    .map(|space| space.ok().flatten())
+                    .boxed()
             }
             Method::Driver(record) => {
                 let (driver, record) = (self.drivers.get(&record.driver_name).ok(), record.clone());

@@ -121,7 +121,7 @@ impl Worker {
                 self.upkeep = (!mounted.csi.is_empty()).then(|| {
                     let upkeep =
                         storage::keep_current(self.shared.clone(), self.pod.clone(), mounted.csi.clone());
-                    AbortOnDropHandle::new(tokio::spawn(upkeep))
+                    AbortOnDropHandle::new(balsa_base::task::spawn(upkeep))
                 });
                 self.mounted = mounted;
                 self.memory.volumes_mounted = true;

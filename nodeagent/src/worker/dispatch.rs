@@ -10,6 +10,7 @@
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 
+use balsa_base::task::SpawnBoxed;
 use balsa_client::ObjectKey;
 use k8s_openapi::api::core::v1::Pod;
 use tokio::sync::{mpsc, watch};
@@ -163,7 +164,7 @@ impl Dispatch {
         }
         let (worker, handle) = Worker::with_ledger(self.shared.clone(), desired, &self.ledger);
         let (ended, stop) = (uid.clone(), shutdown.clone());
-        self.tasks.spawn(async move {
+        self.tasks.spawn_boxed(async move {
             worker.run(stop).await;
             Ended::Worker(ended)
         });
@@ -270,7 +271,7 @@ impl Dispatch {
         self.making_mirrors.insert(uid.clone(), false);
         let (link, node, stop) =
             (self.shared.link.clone(), self.shared.node.node_name.clone(), shutdown.clone());
-        self.tasks.spawn(async move {
+        self.tasks.spawn_boxed(async move {
             stop.run_until_cancelled(static_pods::make_mirror(link.as_ref(), &pod, &node)).await;
             Ended::MirrorMade(uid)
         });
@@ -292,7 +293,7 @@ impl Dispatch {
     /// Somebody wants it gone, or its manifest changed or went while we were away.
     fn delete_mirror(&mut self, mirror: Arc<Pod>) {
         let link = self.shared.link.clone();
-        self.tasks.spawn(async move {
+        self.tasks.spawn_boxed(async move {
             let real_uid = mirror.metadata.uid.clone().unwrap_or_default();
             if let Err(error) = link.delete_pod(&facts::key(&mirror), &real_uid).await {
                 debug!(%error, "stale mirror pod not deleted");
@@ -333,7 +334,7 @@ impl Dispatch {
                 && (self.shared.paths.holds(&uid) || self.lately_ended.contains(&uid));
             if is_orphan && self.ending_orphans.insert(uid.clone()) {
                 let (shared, stop) = (self.shared.clone(), shutdown.clone());
-                self.tasks.spawn(async move {
+                self.tasks.spawn_boxed(async move {
                     stop.run_until_cancelled(orphan::end(shared, uid.clone())).await;
                     Ended::Orphan(uid)
                 });

@@ -7,8 +7,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use balsa_base::task::spawn_blocking;
 use tokio::fs;
-use tokio::task::spawn_blocking;
 use tracing::warn;
 
 #[derive(Clone)]

@@ -544,7 +544,7 @@ impl Worker {
             events: self.shared.events.clone(),
             verdicts: self.signals.clone(),
         };
-        self.probes.insert(key, tokio::spawn(prober.run().in_current_span()).abort_handle());
+        self.probes.insert(key, balsa_base::task::spawn(prober.run().in_current_span()).abort_handle());
     }
 
     /// The address of the pod, or of the node for pods on its network.

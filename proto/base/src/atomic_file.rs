@@ -39,12 +39,12 @@ pub fn commit(draft: &Path, path: &Path) -> io::Result<()> {
 
 pub async fn write_async(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     let (path, content) = (path.to_owned(), content.to_owned());
-    tokio::task::spawn_blocking(move || write(&path, &content, mode)).await?
+    crate::task::spawn_blocking(move || write(&path, &content, mode)).await?
 }
 
 pub async fn commit_async(draft: &Path, path: &Path) -> io::Result<()> {
     let (draft, path) = (draft.to_owned(), path.to_owned());
-    tokio::task::spawn_blocking(move || commit(&draft, &path)).await?
+    crate::task::spawn_blocking(move || commit(&draft, &path)).await?
 }
 
 fn rename(draft: &Path, path: &Path) -> io::Result<()> {

@@ -17,7 +17,7 @@ where
     // Boxed, so that hyper's client is compiled once for each type of body, and not for each type of stream as well.
     let stream: Box<dyn Stream> = Box::new(stream);
     let (sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-    tokio::spawn(connection.with_upgrades());
+    crate::task::spawn(connection.with_upgrades());
     Ok(sender)
 }
 

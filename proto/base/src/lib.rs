@@ -1,4 +1,6 @@
 //! Code that every server needs: TLS, listeners, flags, files and retries. It knows no Kubernetes type.
+//!
+//! Items that are hidden from this documentation are for Balsa's own crates, and may change in any release.
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
@@ -12,6 +14,8 @@ pub mod flags;
 pub mod grpc_target;
 pub mod head;
 pub mod http_client;
+#[doc(hidden)]
+pub mod http_server;
 mod lenient_cert;
 pub mod listener;
 pub mod log_file;
@@ -20,6 +24,8 @@ pub mod named_certs;
 pub mod packing;
 pub mod reloading_cert;
 pub mod server_cert;
+#[doc(hidden)]
+pub mod task;
 pub mod tick;
 pub mod tls_choice;
 pub mod tls_client;

@@ -12,6 +12,8 @@
 //!
 //! Nothing polls: a subscription is resumed from the last seen resourceVersion, and only an explicit `compacted`
 //! makes it list again.
+//!
+//! Items that are hidden from this documentation are for Balsa's own crates, and may change in any release.
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
@@ -27,6 +29,8 @@ pub mod lease_lock;
 pub mod object;
 pub mod reflector;
 mod rest;
+#[doc(hidden)]
+pub mod shared_codecs;
 pub mod store;
 pub mod transport;
 pub mod watch;

@@ -61,7 +61,7 @@ impl WatchLink {
     pub(super) async fn subscribe(&self, create: WatchCreate) -> Option<Subscription> {
         let commands = self.commands.get_or_init(|| {
             let (sender, receiver) = mpsc::channel(REQUESTS_IN_FLIGHT);
-            tokio::spawn(Driver::new(self.transport.clone(), receiver).run());
+            balsa_base::task::spawn(Driver::new(self.transport.clone(), receiver).run());
             sender
         });
         let (answer, subscription) = oneshot::channel();

@@ -73,7 +73,7 @@ impl Supervision {
         // The kernel releases it with the ports, when the process has ended.
         std::mem::forget(lock);
         if let Some(address) = self.supervised_metrics_address {
-            tokio::spawn(balsa_network::metrics_port::serve(address));
+            balsa_base::task::spawn(balsa_network::metrics_port::serve(address));
         }
         let (ready, is_ready) = oneshot::channel();
         let report = async {

@@ -46,7 +46,7 @@ where
     let clients: Vec<_> = (0..plan.clients.max(1))
         .map(|number| {
             let connection = connections[number % connections.len()].clone();
-            tokio::spawn(client(shared.clone(), connection, act.clone()))
+            balsa_base::task::spawn(client(shared.clone(), connection, act.clone()))
         })
         .collect();
     let mut report = Report::default();

@@ -25,7 +25,7 @@ impl Session {
         let granted = connect::ask(flags, client.lease_grant(request)).await?;
         let (sender, lost) = watch::channel(false);
         let renewals = Renewals::new(flags, connection, granted.id);
-        tokio::spawn(async move {
+        balsa_base::task::spawn(async move {
             keep(renewals, asked_at, granted.ttl).await;
             // The session may be closed already, and then nobody listens.
             let _ = sender.send(true);

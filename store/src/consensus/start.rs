@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use balsa_base::task::SpawnBoxed;
 use openraft::errors::{InitializeError, RaftError};
 use openraft::storage::RaftLogStorage;
 use openraft::{Config as RaftConfig, RaftLogReader, SnapshotPolicy};
@@ -221,7 +222,7 @@ pub(crate) async fn start_guarded(
         silence: Silence::default(),
         stopped: stopped.clone(),
     };
-    tracker.spawn(herald.run(shutdown.clone()));
+    tracker.spawn_boxed(herald.run(shutdown.clone()));
     let retention = Retention {
         raft: raft.clone(),
         log: log_index,
@@ -233,7 +234,7 @@ pub(crate) async fn start_guarded(
             limits::LOG_SNAPSHOT_BYTES
         },
     };
-    tracker.spawn(retention.run(shutdown.clone()));
+    tracker.spawn_boxed(retention.run(shutdown.clone()));
     let stamp =
         LeaderStamp { table: settings.table.clone(), min_lease_ttl_seconds: settings.min_lease_ttl_seconds };
     let proposer = Proposer {

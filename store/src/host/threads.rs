@@ -26,7 +26,7 @@ impl Thread {
 /// Runs `work` on a thread of its own, where it may block.
 pub fn spawn_thread(name: &str, work: impl Future<Output = ()> + Send + 'static) -> io::Result<Thread> {
     if simulated::is_current() {
-        tokio::spawn(work);
+        balsa_base::task::spawn(work);
         return Ok(Thread(None));
     }
     Builder::new().name(name.into()).spawn(move || block_on(work)).map(|thread| Thread(Some(thread)))
@@ -37,9 +37,9 @@ pub fn spawn_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> tokio::task::JoinHandle<T> {
     if simulated::is_current() {
-        return tokio::spawn(async move { work() });
+        return balsa_base::task::spawn(async move { work() });
     }
-    tokio::task::spawn_blocking(work)
+    balsa_base::task::spawn_blocking(work)
 }
 
 /// [`spawn_blocking`] for work that waits for channels in between.
@@ -47,9 +47,9 @@ pub fn spawn_blocking_future<T: Send + 'static>(
     work: impl Future<Output = T> + Send + 'static,
 ) -> tokio::task::JoinHandle<T> {
     if simulated::is_current() {
-        return tokio::spawn(work);
+        return balsa_base::task::spawn(work);
     }
-    tokio::task::spawn_blocking(move || block_on(work))
+    balsa_base::task::spawn_blocking(move || block_on(work))
 }
 
 /// A pause in the work of a [`spawn_thread`].

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use balsa_base::task::SpawnBoxed;
 use balsa_wire::store::MemberAttributes;
 use balsa_wire::store::peer_server::PeerServer;
 use tokio::sync::oneshot;
@@ -72,7 +73,7 @@ impl Member {
             tls,
             election_timeout: self.shared.election_timeout,
         };
-        self.tracker.spawn(offers.run(self.tracker.clone(), self.core.clone()));
+        self.tracker.spawn_boxed(offers.run(self.tracker.clone(), self.core.clone()));
     }
 
     /// Serves the peer and metrics ports before clients are served. The other members need this one, and an operator must be
@@ -86,7 +87,7 @@ impl Member {
             .map(|listener| raft_thread.spawn(listener.serve(for_peers.clone(), self.core.clone())));
         let metrics = std::mem::take(&mut ports.metrics)
             .into_iter()
-            .map(|listener| tokio::spawn(listener.serve(for_metrics.clone(), self.core.clone())));
+            .map(|listener| balsa_base::task::spawn(listener.serve(for_metrics.clone(), self.core.clone())));
         peers.chain(metrics).collect()
     }
 
@@ -150,13 +151,14 @@ impl Member {
         let service = self.with_gateway(config, PortRouter::new(services.clone(), self.pages(port)));
         let clients = ports.clients.into_iter();
         let mut serving: Vec<_> = clients
-            .map(|listener| tokio::spawn(listener.serve(service.clone(), self.clients.clone())))
+            .map(|listener| balsa_base::task::spawn(listener.serve(service.clone(), self.clients.clone())))
             .collect();
         let pages = PortRouter::new(services, self.pages(Port::Client)).without_grpc();
         let pages = self.with_gateway(config, pages);
         let http = ports.http.into_iter();
-        serving
-            .extend(http.map(|listener| tokio::spawn(listener.serve(pages.clone(), self.clients.clone()))));
+        serving.extend(
+            http.map(|listener| balsa_base::task::spawn(listener.serve(pages.clone(), self.clients.clone()))),
+        );
         announce(config);
         // The receiver may have been dropped.
         let _ = ready.send(());
@@ -187,7 +189,7 @@ impl Member {
         }
         let publisher = self.publisher(config);
         publisher.publish().await;
-        self.tracker.spawn(publisher.run(self.core.clone()));
+        self.tracker.spawn_boxed(publisher.run(self.core.clone()));
     }
 
     /// Publishes the member, and its `--advertise-peer-urls` if it has any.

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_base::task::SpawnBoxed;
 use balsa_wire::store::MemberRecord;
 use tokio::runtime::Handle;
 use tokio::task::JoinError;
@@ -158,9 +159,9 @@ impl Member {
             consensus::start::bootstrap(&started, initial_members(config)).await?;
         }
 
-        tracker.spawn(started.enforce(quarantine, core.clone()));
-        tracker.spawn(started.mark_exchange().run(core.clone()));
-        tracker.spawn(mark_file.run(guard, core.clone()));
+        tracker.spawn_boxed(started.enforce(quarantine, core.clone()));
+        tracker.spawn_boxed(started.mark_exchange().run(core.clone()));
+        tracker.spawn_boxed(mark_file.run(guard, core.clone()));
 
         let consensus = started.consensus();
         let expiry = Revoker {
@@ -168,19 +169,19 @@ impl Member {
             lessor: lessor.clone(),
             election_timeout: config.election_timeout,
         };
-        tracker.spawn(expiry.run(core.clone()));
-        tracker.spawn(crate::maintenance::quiet::run(mvcc.clone(), core.clone()));
+        tracker.spawn_boxed(expiry.run(core.clone()));
+        tracker.spawn_boxed(crate::maintenance::quiet::run(mvcc.clone(), core.clone()));
         let steward = Steward {
             consensus: consensus.clone(),
             table: mvcc.watch_members(),
             election_timeout: config.election_timeout,
             removed: removed.clone(),
         };
-        tracker.spawn(run_steward(steward, forced_index, core.clone()));
+        tracker.spawn_boxed(run_steward(steward, forced_index, core.clone()));
         if let Some(connector) = probed_by {
             let (table, metrics) = (mvcc.watch_members(), metrics.peers.clone());
             let probe = Probe { own_id: member_id, table, connector, metrics };
-            tracker.spawn(probe.run(core.clone()));
+            tracker.spawn_boxed(probe.run(core.clone()));
         }
         let maintenance = &config.maintenance;
         let quota_bytes = maintenance.quota_bytes();
@@ -193,8 +194,8 @@ impl Member {
         }
         let context = MemberContext { cluster_id, member_id, consensus, mvcc, quota_bytes };
         start_maintenance(maintenance, &context, &tracker, &core);
-        tracker.spawn(archive_trimmer::run(context.clone(), core.clone()));
-        tracker.spawn(election_recorder::run(context.clone(), core.clone()));
+        tracker.spawn_boxed(archive_trimmer::run(context.clone(), core.clone()));
+        tracker.spawn_boxed(election_recorder::run(context.clone(), core.clone()));
         let rules = Rules { strict: config.strict_reconfig_check, max_learners: config.max_learners };
         let authorizer = Authorizer {
             context: context.clone(),
@@ -248,16 +249,16 @@ fn start_maintenance(
 ) {
     let checker = || CorruptionChecker { context: context.clone() };
     if let Some(retention) = config.auto_compaction {
-        tracker.spawn(auto_compaction::run(context.clone(), retention, stop.clone()));
+        tracker.spawn_boxed(auto_compaction::run(context.clone(), retention, stop.clone()));
     }
     if let Some(interval) = config.corrupt_check_interval {
-        tracker.spawn(checker().run_periodic(interval, stop.clone()));
+        tracker.spawn_boxed(checker().run_periodic(interval, stop.clone()));
     }
     if config.compact_hash_check_interval.is_some() || crate::host::etcd_name::is_adopted() {
         context.mvcc.compaction_hashes().keep();
     }
     if let Some(interval) = config.compact_hash_check_interval {
-        tracker.spawn(checker().run_compactions(interval, stop.clone()));
+        tracker.spawn_boxed(checker().run_compactions(interval, stop.clone()));
     }
 }
 

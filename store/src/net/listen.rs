@@ -90,7 +90,7 @@ impl Listener {
             let (http, service, watcher) =
                 (builder(&self.serving, calls.clone()), Mutex::new(service.clone()), graceful.watcher());
             let (tls, cut) = (self.tls.clone(), cut.clone());
-            tokio::spawn(async move {
+            balsa_base::task::spawn(async move {
                 let stream: Box<dyn Duplex> = Box::new(stream);
                 let prepared = if self.is_tls_optional {
                     prepare_either(stream, origin, tls).await

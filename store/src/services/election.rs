@@ -47,7 +47,7 @@ impl Drop for Candidacy {
     fn drop(&mut self) {
         let Some(standing) = self.standing.take() else { return };
         let queue = self.queue.clone();
-        tokio::spawn(async move {
+        balsa_base::task::spawn(async move {
             if let Err(status) = resign(&queue, standing).await {
                 tracing::info!(message = status.message(), "a candidacy stays until its lease ends");
             }
@@ -109,7 +109,7 @@ impl Election for ElectionService {
         let prefix = lock_queue::prefix(&request.into_inner().name);
         let (leaders, stream) = mpsc::channel(STREAM_BUFFER);
         let observer = Observer { queue, prefix, leaders };
-        tokio::spawn(async move {
+        balsa_base::task::spawn(async move {
             let client = observer.leaders.clone();
             tokio::select! {
                 biased;

@@ -36,7 +36,7 @@ impl Drop for Waiting {
     fn drop(&mut self) {
         let Some(place) = self.place.take() else { return };
         let queue = self.queue.clone();
-        tokio::spawn(async move {
+        balsa_base::task::spawn(async move {
             if let Err(status) = queue.delete(place).await {
                 tracing::info!(
                     message = status.message(),

@@ -51,7 +51,7 @@ pub fn chunks(
     target_bytes: usize,
 ) -> impl Stream<Item = Result<RangeStreamResponse, Status>> + Send + 'static {
     let (chunks, receiver) = mpsc::channel(CHUNKS_IN_FLIGHT);
-    tokio::spawn(async move {
+    balsa_base::task::spawn(async move {
         if let Err(error) = send(&context, request, target_bytes, &chunks).await {
             // A receiver that is gone needs no reason.
             drop(chunks.send(Err(error.into())).await);

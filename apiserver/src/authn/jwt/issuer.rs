@@ -71,7 +71,7 @@ impl Issuer {
         });
         let weak = Arc::downgrade(&issuer);
         // Ends with the last use of the issuer.
-        tokio::spawn(async move {
+        balsa_base::task::spawn(async move {
             while let Some(issuer) = weak.upgrade() {
                 match issuer.discover().await {
                     Ok(keys) => return issuer.keys.store(Some(Arc::new(keys))),

@@ -74,8 +74,8 @@ async fn lead(client: Client, site: &dyn Site) {
 async fn follow<K: Resource>(client: &Client, changed: &Arc<Notify>, stop: &CancellationToken) -> Store<K> {
     let mut reflector = Reflector::new(client.clone(), Scope::default());
     let (store, mut events, changed) = (reflector.store(), reflector.subscribe(), changed.clone());
-    tokio::spawn(reflector.run(stop.clone()));
-    tokio::spawn(async move {
+    balsa_base::task::spawn(reflector.run(stop.clone()));
+    balsa_base::task::spawn(async move {
         while events.recv().await.is_some() {
             changed.notify_one();
         }

@@ -48,7 +48,7 @@ pub async fn recover(folder: &Path) -> Result<()> {
 }
 
 async fn undo(file: PathBuf) -> Result<()> {
-    tokio::task::spawn_blocking(move || holder::recover(&file)).await?.context("undo the fault")
+    balsa_base::task::spawn_blocking(move || holder::recover(&file)).await?.context("undo the fault")
 }
 
 async fn supervise(

@@ -68,7 +68,7 @@ pub fn run(config: Config) -> BoxFuture<'static, ()> {
                 Event::Applied { new, .. } => {
                     let start = || {
                         let (sender, versions) = watch::channel(new.clone());
-                        tokio::spawn(strike::run(config.clone(), slots.clone(), versions));
+                        balsa_base::task::spawn(strike::run(config.clone(), slots.clone(), versions));
                         sender
                     };
                     known.entry(new.uid().to_owned()).or_insert_with(start).send_replace(new);

@@ -37,7 +37,7 @@ pub async fn start(folder: &Path, job: &Job) -> Result<()> {
         .spawn()
         .context("start the check")?;
     let process = Process::find(child.id().unwrap_or_default().cast_signed())?;
-    tokio::spawn(async move { child.wait().await });
+    balsa_base::task::spawn(async move { child.wait().await });
     Ok(atomic_file::write_async(
         &folder.join(PROCESS_FILE),
         &serde_json::to_vec(&process)?,

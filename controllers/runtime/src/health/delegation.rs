@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use aws_lc_rs::digest::{SHA256, digest};
+use balsa_client::shared_codecs::from_value;
 use balsa_client::{Client, Reflector, Scope, Store};
 use http::request::Parts;
 use http::{HeaderMap, StatusCode};
@@ -96,8 +97,7 @@ impl Delegation {
             return Ok(UserInfo { username, groups, ..UserInfo::default() });
         };
         let review = async {
-            let review: TokenReview =
-                serde_json::from_value(json!({ "spec": { "token": token } })).expect("a review");
+            let review: TokenReview = from_value(json!({ "spec": { "token": token } })).expect("a review");
             let status =
                 client.create(&review).await?.status.filter(|status| status.authenticated == Some(true));
             Ok((status.and_then(|status| status.user), self.flags.authentication_token_webhook_cache_ttl))
@@ -146,7 +146,7 @@ async fn follow(
     let scope = Scope { namespace: "kube-system".to_owned(), field_selector, ..Scope::default() };
     let mut reflector = Reflector::new(client.clone(), scope);
     let store = reflector.store();
-    tokio::spawn(reflector.run(shutdown.clone()));
+    balsa_base::task::spawn(reflector.run(shutdown.clone()));
     Ok(store)
 }
 

@@ -62,7 +62,7 @@ impl Health {
     pub fn when(&self, ready: oneshot::Sender<()>) -> oneshot::Sender<()> {
         let (sender, fired) = oneshot::channel();
         let health = self.clone();
-        tokio::spawn(async move {
+        balsa_base::task::spawn(async move {
             if fired.await.is_ok() {
                 health.is_ready.store(true, Ordering::Release);
                 // The caller may only be interested in the end.
@@ -77,7 +77,7 @@ impl Health {
         let HealthConfig::On { address, flags } = config else { return Ok(()) };
         let port = Port::new(self.clone(), flags, &shutdown).await?;
         let listener = flags.serving.listen(address).map_err(|source| Error::Listen { address, source })?;
-        tokio::spawn(port.accept(listener, shutdown));
+        balsa_base::task::spawn(port.accept(listener, shutdown));
         Ok(())
     }
 }
@@ -110,7 +110,7 @@ impl Port {
             Connections::new(Limits { first_request: HANDSHAKE_TIMEOUT, ..Limits::FEW_CLIENTS });
         while let Some(accepted) = shutdown.run_until_cancelled(connections.accept(&listener)).await {
             let served = self.clone().converse(accepted.stream, accepted.peer);
-            tokio::spawn(shutdown.clone().run_until_cancelled_owned(served));
+            balsa_base::task::spawn(shutdown.clone().run_until_cancelled_owned(served));
         }
     }
 
@@ -120,7 +120,9 @@ impl Port {
         peer: Peer,
     ) {
         let port = self.clone();
-        let Ok(trust) = tokio::task::spawn_blocking(move || port.delegation.trust()).await else { return };
+        let Ok(trust) = balsa_base::task::spawn_blocking(move || port.delegation.trust()).await else {
+            return;
+        };
         let trust =
             trust.inspect_err(|error| warn!(%error, "no client certificate is accepted")).unwrap_or_default();
         let Ok(stream) = self.tls.acceptor(&trust).accept(stream).await else { return };

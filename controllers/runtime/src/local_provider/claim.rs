@@ -11,6 +11,7 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_client::shared_codecs::from_value;
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::networking::v1::IPAddress;
 use serde_json::json;
@@ -35,7 +36,7 @@ pub fn create(address: Ipv4Addr, service: &Service) -> Action {
         },
         "spec": { "parentRef": { "group": "", "resource": "services", "namespace": meta.namespace, "name": meta.name } },
     });
-    Action::create(serde_json::from_value::<IPAddress>(claim).expect("these are the fields of an IPAddress"))
+    Action::create(from_value::<IPAddress>(claim).expect("these are the fields of an IPAddress"))
 }
 
 pub fn belongs_to(claim: &IPAddress, service: &Service) -> bool {

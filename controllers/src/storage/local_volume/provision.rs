@@ -1,5 +1,6 @@
 //! Makes a volume for each claim that waits on a node. The volume is named after the claim's uid, so it is made only once.
 
+use balsa_client::shared_codecs::from_value;
 use balsa_controller_runtime::object::{annotation, is_deleting, reference_to, uid_of};
 use balsa_controller_runtime::volume::{ON_NODE, requested_bytes};
 use balsa_controller_runtime::world::action::Action;
@@ -103,5 +104,5 @@ fn volume(claim: &PersistentVolumeClaim, class: &StorageClass, node: &str, pool:
             "storageClassName": class.metadata.name,
         },
     });
-    serde_json::from_value(volume).expect("these are the fields of a PersistentVolume")
+    from_value(volume).expect("these are the fields of a PersistentVolume")
 }

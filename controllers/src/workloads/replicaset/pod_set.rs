@@ -2,6 +2,7 @@
 
 use std::fmt::Debug;
 
+use balsa_client::shared_codecs::from_value;
 use balsa_controller_runtime::world::Tabled;
 use k8s_openapi::api::apps::v1::{ReplicaSet, ReplicaSetStatus};
 use k8s_openapi::api::core::v1::{PodTemplateSpec, ReplicationController, ReplicationControllerStatus};
@@ -66,5 +67,5 @@ impl PodSet for ReplicationController {
 /// Two types that are the same on the wire.
 fn same_fields<T: DeserializeOwned>(status: &impl Serialize) -> T {
     let fields = serde_json::to_value(status).expect("a status is plain data");
-    serde_json::from_value(fields).expect("both have the same fields")
+    from_value(fields).expect("both have the same fields")
 }

@@ -85,7 +85,7 @@ impl Authorizer {
             }
             let permit = self.hashing.clone().acquire_owned().await.ok()?;
             // The thread keeps the permit, since it goes on when the client hangs up.
-            let hashing = tokio::task::spawn_blocking(move || {
+            let hashing = balsa_base::task::spawn_blocking(move || {
                 let _permit = permit;
                 user.verify(&password)
             });

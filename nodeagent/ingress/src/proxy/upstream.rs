@@ -158,7 +158,7 @@ impl Upstream {
             .initial_connection_window_size(BACKEND_WINDOW_BYTES)
             .handshake(TokioIo::new(stream))
             .await?;
-        tokio::spawn(connection);
+        balsa_base::task::spawn(connection);
         Ok(shared.insert(sender).clone())
     }
 }
@@ -179,6 +179,6 @@ async fn send_verbatim(
     let handshake =
         builder.max_buf_size(HEAD_BYTES as usize).handshake(TokioIo::new(Unmasking { stream, start }));
     let (mut sender, connection) = handshake.await.map_err(Failure::unreachable)?;
-    tokio::spawn(connection.with_upgrades());
+    balsa_base::task::spawn(connection.with_upgrades());
     sender.send_request(request).await.map_err(Failure::last)
 }

@@ -24,7 +24,7 @@ impl Changes {
         let (connection, _, notices) =
             rtnetlink::new_multicast_connection(&groups).map_err(Error::Netlink)?;
         let notices = notices.map(|(message, _)| message.payload).chain(futures::stream::pending()).boxed();
-        Ok(Self { notices, connection: tokio::spawn(connection) })
+        Ok(Self { notices, connection: balsa_base::task::spawn(connection) })
     }
 
     /// Returns after a change that may call for a repair. Of links only the `watched` count, as each pod brings one.

@@ -21,7 +21,7 @@ impl Netlink {
     /// The connection stays in the network namespace of the calling thread.
     pub fn open() -> Result<Self, Error> {
         let (connection, handle, _) = rtnetlink::new_connection().map_err(Error::Netlink)?;
-        Ok(Self { handle, connection: tokio::spawn(connection) })
+        Ok(Self { handle, connection: balsa_base::task::spawn(connection) })
     }
 
     pub async fn link(&self, index: u32) -> Result<Option<LinkMessage>, Error> {

@@ -27,7 +27,7 @@ pub struct PeerWatch {
 impl PeerWatch {
     pub fn start(client: Client, changed: Arc<Notify>) -> Self {
         let ((pods_in, pods), (namespaces_in, namespaces)) = (watch::channel(None), watch::channel(None));
-        let task = tokio::spawn(async move {
+        let task = balsa_base::task::spawn(async move {
             let pods = async {
                 loop {
                     let (addresses, whole) = (|pod: PodAddress| Peer::of(&pod.0), |pod: Pod| Peer::of(&pod));
@@ -66,7 +66,7 @@ async fn follow<K: PartialEq + Send + Sync + 'static>(
     changed: &Notify,
 ) {
     let (store, mut events) = (reflector.store(), reflector.subscribe());
-    let _task = AbortOnDropHandle::new(tokio::spawn(reflector.run(CancellationToken::new())));
+    let _task = AbortOnDropHandle::new(balsa_base::task::spawn(reflector.run(CancellationToken::new())));
     let later = || Instant::now() + limits::POLICY_PEER_SILENCE;
     let mut give_up = Some(later());
     loop {

@@ -170,7 +170,7 @@ impl Enforcer {
         let (pods, namespaces) = self.peers.get_or_insert_with(start).stores()?;
         let own: Vec<_> = self.sandboxes.iter().filter_map(Weak::upgrade).collect();
         let (node, dns) = (self.node.clone(), self.dns.clone());
-        let planning = tokio::task::spawn_blocking(move || {
+        let planning = balsa_base::task::spawn_blocking(move || {
             let world = World {
                 node: &node,
                 policies: &policies,

@@ -41,7 +41,7 @@ pub async fn reconcile(config: &RuleConfig, ledger: &Ledger, fronts: &BTreeSet<F
 
 async fn delete_stale(config: &RuleConfig, ledger: &Ledger, fronts: &BTreeSet<Front>) -> Result<(), Error> {
     let udp = format!("-p udp -f {}", config.family.pick("ipv4", "ipv6"));
-    let mut own = tokio::task::spawn_blocking(own_addresses).await.unwrap_or_default();
+    let mut own = balsa_base::task::spawn_blocking(own_addresses).await.unwrap_or_default();
     own.retain(|address| {
         !address.is_loopback() && config.node_port_ranges.iter().any(|range| range.contains(address))
     });

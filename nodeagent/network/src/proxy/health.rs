@@ -4,19 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
-use balsa_base::listener::{Connections, Limited, Limits};
+use balsa_base::http_server::answer_once;
+use balsa_base::listener::{Connections, Limits};
 use balsa_client::ObjectKey;
 use http::Response;
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
-use hyper_util::rt::TokioIo;
 use serde_json::json;
-use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
-use tracing::{debug, warn};
+use tracing::warn;
 
 use super::Balanced;
 
@@ -34,7 +32,7 @@ pub async fn serve_health_ports(mut balanced: watch::Receiver<Balanced>) {
         for server in wanted {
             servers.entry(server).or_insert_with_key(|(port, service)| {
                 let stop = CancellationToken::new();
-                tokio::spawn(stop.clone().run_until_cancelled_owned(serve(
+                balsa_base::task::spawn(stop.clone().run_until_cancelled_owned(serve(
                     *port,
                     service.clone(),
                     balanced.clone(),
@@ -71,7 +69,9 @@ async fn listen(
         let Ok(address) = stream.get_ref().local_addr() else { continue };
         if balanced.borrow().node_port_ranges.iter().any(|range| range.contains(&address.ip().to_canonical()))
         {
-            tasks.spawn(answer(stream, service.clone(), balanced.clone()));
+            let service = service.clone();
+            let balanced = balanced.clone();
+            tasks.spawn(answer_once(stream, Box::new(move |_| response(&service, &balanced.borrow()))));
         }
     }
 }
@@ -85,15 +85,6 @@ async fn bind(port: u16) -> std::io::Result<TcpListener> {
     socket.set_reuseaddr(true)?;
     socket.bind((Ipv6Addr::UNSPECIFIED, port).into())?;
     socket.listen(BACKLOG)
-}
-
-async fn answer(stream: Limited<TcpStream>, service: ObjectKey, balanced: watch::Receiver<Balanced>) {
-    let respond = service_fn(|_| std::future::ready(response(&service, &balanced.borrow())));
-    if let Err(error) =
-        http1::Builder::new().keep_alive(false).serve_connection(TokioIo::new(stream), respond).await
-    {
-        debug!(%error, "a health check was not answered");
-    }
 }
 
 fn response(service: &ObjectKey, balanced: &Balanced) -> http::Result<Response<String>> {

@@ -24,7 +24,7 @@ impl ZoneWatch {
     pub fn start(&mut self) {
         if let Some(reflector) = self.unstarted.take() {
             let stop = CancellationToken::new();
-            tokio::spawn(reflector.run(stop.clone()));
+            balsa_base::task::spawn(reflector.run(stop.clone()));
             self.running = Some(stop.drop_guard());
         }
     }

@@ -215,7 +215,8 @@ impl Inventory {
     async fn save(&self, names: Vec<String>) -> Vec<String> {
         if *self.saved.lock() != names {
             let file = self.file.clone();
-            let write = tokio::task::spawn_blocking(move || state_file::write(&file, &names).map(|()| names));
+            let write =
+                balsa_base::task::spawn_blocking(move || state_file::write(&file, &names).map(|()| names));
             match write.await.unwrap_or_else(|error| Err(error.into())) {
                 Ok(names) => *self.saved.lock() = names,
                 Err(error) => {

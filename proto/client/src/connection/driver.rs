@@ -43,7 +43,7 @@ impl Handle {
         let shared = Shared { access, link: None.into(), doubt: Notify::new(), has_watches: false.into() };
         let shared = Arc::new(shared);
         let (waiters, inbox) = mpsc::channel(WAITING_CALLS);
-        tokio::spawn(shared.clone().run(inbox));
+        balsa_base::task::spawn(shared.clone().run(inbox));
         Self { shared, waiters }
     }
 
@@ -96,7 +96,7 @@ impl Shared {
             self.link.store(None);
             lost_at = Some(Instant::now());
             broken = link.is_closed().then(|| link.server.clone());
-            tokio::spawn(drain(link));
+            balsa_base::task::spawn(drain(link));
         }
     }
 

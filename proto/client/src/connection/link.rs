@@ -116,7 +116,7 @@ impl Link {
 
 impl<F: Future<Output: Send> + Send + 'static> hyper::rt::Executor<F> for Tasks {
     fn execute(&self, task: F) {
-        tokio::spawn(self.0.clone().run_until_cancelled_owned(task));
+        balsa_base::task::spawn(self.0.clone().run_until_cancelled_owned(task));
     }
 }
 

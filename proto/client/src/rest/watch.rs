@@ -39,7 +39,7 @@ const RESUME_INTERVAL: Duration = Duration::from_secs(1);
 
 pub fn start(rest: RestTransport, requests: mpsc::Receiver<WatchRequest>) -> WatchStream {
     let (answers, stream) = mpsc::channel(ANSWERS_QUEUED);
-    tokio::spawn(dispatch(rest, requests, answers));
+    balsa_base::task::spawn(dispatch(rest, requests, answers));
     ReceiverStream::new(stream).map(Ok).boxed()
 }
 
@@ -59,7 +59,9 @@ async fn dispatch(
                 let id = subscription.watch_id;
                 tasks.insert(
                     id,
-                    AbortOnDropHandle::new(tokio::spawn(subscription.run(rest.clone(), connection))),
+                    AbortOnDropHandle::new(balsa_base::task::spawn(
+                        subscription.run(rest.clone(), connection),
+                    )),
                 );
             }
             Some(Request::Cancel(cancel)) => drop(tasks.remove(&cancel.watch_id)),

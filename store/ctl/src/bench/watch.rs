@@ -90,7 +90,7 @@ async fn deliver(bench: &Bench<'_>, streams: Vec<WatchStream>, args: &Args, expe
             let first = number as u64 * share;
             let owed =
                 (first..first + share).map(|watcher| puts_of(watcher % watched, args.put_total, watched));
-            tokio::spawn(read(stream, owed.sum(), began))
+            balsa_base::task::spawn(read(stream, owed.sum(), began))
         })
         .collect();
     let keys = Keys { bytes: args.key_size, space: watched, sequential: true };

@@ -47,7 +47,7 @@ struct System;
 
 impl Dns for System {
     async fn name(&self, address: IpAddr) -> Option<String> {
-        tokio::task::spawn_blocking(move || dns_lookup::lookup_addr(&address)).await.ok()?.ok()
+        balsa_base::task::spawn_blocking(move || dns_lookup::lookup_addr(&address)).await.ok()?.ok()
     }
 
     async fn addresses(&self, host: &str) -> Vec<IpAddr> {
