@@ -4,14 +4,13 @@
 
 use std::sync::Arc;
 
-use balsa_client::{Client, Event, ObjectKey, PartialObject, Reflector, ResourceType, Scope};
-use parking_lot::Mutex;
+use balsa_client::{Client, Event, PartialObject, Reflector, ResourceType, Scope};
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::graph::{GraphChange, Vertex};
-use super::{Change, Delta, Tabled, World};
-use crate::object::uid_of;
+use super::table_feed::{Delivery, TableOf, feed_table};
+use super::{Change, Tabled, World};
 use crate::promoted;
 use crate::target::{KindRef, kind_of};
 
@@ -71,16 +70,16 @@ impl Feeds {
         if scope.namespace.is_empty() && scope.field_selector.is_empty() {
             K::table(&self.world).mark_whole();
         }
-        let mut reflector = Reflector::digesting(self.client.clone(), scope, |mut object: K| {
-            object.trim();
-            Delivery { key: ObjectKey::of(&object), object: Mutex::new(Some(Arc::new(object))) }
-        })
-        .in_version(version);
+        let reflector = Reflector::digesting(self.client.clone(), scope, Delivery::of::<K>);
+        self.start(reflector.in_version(version), |world| K::table(world));
+    }
+
+    fn start(&mut self, mut reflector: Reflector<Delivery>, table: TableOf) {
         let events = reflector.subscribe();
         let (synced, on_synced) = oneshot::channel();
         self.unsynced.push(on_synced);
-        tokio::spawn(reflector.run(self.shutdown.clone()));
-        tokio::spawn(feed_table(self.world.clone(), events, self.changes.clone(), synced));
+        balsa_base::task::spawn(reflector.run(self.shutdown.clone()));
+        balsa_base::task::spawn(feed_table(self.world.clone(), table, events, self.changes.clone(), synced));
     }
 
     /// Feeds the objects of one resource into the graph, until `stop`.
@@ -93,11 +92,11 @@ impl Feeds {
         let events = reflector.subscribe();
         let (synced, on_synced) = oneshot::channel();
         self.unsynced.push(on_synced);
-        tokio::spawn(reflector.run(stop));
+        balsa_base::task::spawn(reflector.run(stop));
         let bell = defines_kinds(&kind).then(|| self.definitions_changed.clone());
         let feed = GraphFeed { world: self.world.clone(), kind, changes: self.changes.clone(), bell };
         let shutdown = self.shutdown.clone();
-        tokio::spawn(async move {
+        balsa_base::task::spawn(async move {
             feed.run(events, synced).await;
             if !shutdown.is_cancelled() {
                 feed.withdraw().await;
@@ -114,56 +113,6 @@ impl Feeds {
             }
         }
         true
-    }
-}
-
-/// An object on its way into a table. The feed takes it out, so the reflector keeps only the key.
-struct Delivery<K> {
-    key: ObjectKey,
-    object: Mutex<Option<Arc<K>>>,
-}
-
-async fn feed_table<K: Tabled>(
-    world: Arc<World>,
-    mut events: mpsc::Receiver<Event<Delivery<K>>>,
-    changes: mpsc::Sender<Change>,
-    synced: oneshot::Sender<()>,
-) {
-    let mut synced = Some(synced);
-    while let Some(event) = events.recv().await {
-        let delta = match event {
-            Event::Applied { new, .. } => {
-                let new = new.object.lock().take().expect("each state is delivered once");
-                let old = K::table(&world).apply(new.clone(), (world.clock)());
-                if let Some(replaced) = old.as_ref().filter(|old| old.metadata().uid != new.metadata().uid) {
-                    world.memory.forget(uid_of(replaced.metadata()));
-                }
-                Delta { old, new: Some(new) }
-            }
-            Event::Deleted(last) => {
-                // A deletion that only a list reveals repeats the last delivery.
-                let delivered = last.object.lock().take();
-                let Some(last) = delivered.or_else(|| K::table(&world).find(&last.key)) else { continue };
-                K::table(&world).remove(&last);
-                world.memory.forget(uid_of(last.metadata()));
-                world.findings.set_create_failure(uid_of(last.metadata()), None);
-                Delta { old: Some(last), new: None }
-            }
-            Event::Restarted => {
-                K::table(&world).restart();
-                continue;
-            }
-            Event::Synced(revision) => {
-                K::table(&world).finish_list(revision);
-                if let Some(synced) = synced.take() {
-                    let _ = synced.send(());
-                }
-                continue;
-            }
-        };
-        if changes.send(K::change(delta)).await.is_err() {
-            return;
-        }
     }
 }
 

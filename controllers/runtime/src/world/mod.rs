@@ -17,8 +17,10 @@ pub mod memory;
 mod packed;
 pub mod provider;
 pub mod reads;
+mod rows;
 pub mod settings;
 pub mod table;
+mod table_feed;
 mod trim;
 
 use std::sync::Arc;
