@@ -20,8 +20,10 @@ install_missing() {
     if [[ " ${MISSING[*]} " == *" ${entry%:*} "* ]] && ! dpkg --status "${entry%:*}" &>/dev/null; then new_services+=("${entry#*:}"); fi
   done
   say "installing ${MISSING[*]}"
-  apt-get update -qq
-  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${MISSING[@]}" >/dev/null
+  # One broken source fails the update, although the others may have the packages. A new machine's own updates may hold the lock.
+  apt-get update -qq || say "apt-get update failed; trying with the package lists as they are"
+  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends -o DPkg::Lock::Timeout=300 "${MISSING[@]}" >/dev/null ||
+    die "apt-get could not install ${MISSING[*]}: correct the error above, and call again"
   MISSING=()
   if [ ${#new_services[@]} -gt 0 ] && [ -d /run/systemd/system ]; then systemctl disable --now "${new_services[@]}"; fi
 }
@@ -41,6 +43,9 @@ need_build() {
   compgen -G '/usr/lib/llvm-*/lib/libclang*.so*' >/dev/null || MISSING+=(libclang-dev)
 }
 
+# Our images have no C library, and Debian's usual busybox needs one.
+need_static_busybox() { { [ -e /bin/busybox ] && ! ldd /bin/busybox &>/dev/null; } || MISSING+=(busybox-static); }
+
 need_run() {
   need containerd containerd
   need runc runc
@@ -48,7 +53,7 @@ need_run() {
   need ip iproute2
   need conntrack conntrack
   { [ -e /usr/lib/cni/bridge ] || [ -e /opt/cni/bin/bridge ]; } || MISSING+=(containernetworking-plugins)
-  need /bin/busybox busybox-static
+  need_static_busybox
 }
 
 need_test() {
@@ -75,7 +80,7 @@ need_package() {
   need strip binutils
   need jq jq
   need dpkg-shlibdeps dpkg-dev
-  need /bin/busybox busybox-static
+  need_static_busybox
 }
 
 need_lab() {

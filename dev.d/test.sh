@@ -20,6 +20,7 @@ run_tests() {
     [ ${#MISSING[@]} = 0 ] || die "the build needs these Debian packages, and --unit installs nothing: ${MISSING[*]}"
   else
     is_root || die "the tests create namespaces and containers: run ./dev test as root, or ./dev test --unit"
+    check_machine
     need_run; need_test; need_lab; install_missing
   fi
   rust

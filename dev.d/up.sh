@@ -5,18 +5,24 @@
 BUILD_DISK_GIB=5
 BUILD_MEMORY_GIB=3
 SIMULATED_NODES=3
+DEFAULT_DATA_DIR=/var/lib/balsa
+# Names the data directory of the last cluster that came up.
+LAST_DATA_DIR=$CARGO_TARGET_DIR/up.data-dir
+# In a data directory, it proves that ./dev up created the cluster. A wipe removes it with its folder.
+MARKER=node/runtime/created-by-dev-up
 
 up() {
   local obstacle
+  choose_data_dir "$DEFAULT_DATA_DIR" "$@"
   check_machine
-  [ -n "$GIVEN_BIN_DIR" ] || need_build
+  if [ -n "$GIVEN_BIN_DIR" ]; then check_programs BALSA_BIN_DIR "$GIVEN_BIN_DIR"; else need_build; fi
   find_kubectl || say "no current kubectl could be downloaded; the examples need a kubectl on the PATH"
   install_missing
   obstacle=$(obstacle_to_containers)
   if [ -n "$obstacle" ]; then
     [ $# = 0 ] || die "$obstacle, so the nodes would be simulated, and flags of balsa up have no effect: leave out $*"
     say "$obstacle, so the nodes will be simulated: pods become Ready, but nothing runs in them"
-  elif [ $# = 0 ]; then
+  elif [ ${#OTHER_FLAGS[@]} = 0 ]; then
     check_ports
   fi
   if [ -z "$GIVEN_BIN_DIR" ]; then
@@ -24,16 +30,30 @@ up() {
     build "${PROGRAMS[@]}"
     say "this is the quick build, which runs several times slower than the release of ./dev package"
   fi
-  if [ -n "$obstacle" ]; then up_simulated; else up_with_containers "$@"; fi
+  if [ -n "$obstacle" ]; then up_simulated; else up_with_containers "${OTHER_FLAGS[@]}"; fi
+}
+
+# choose_data_dir DEFAULT FLAGS...: sets DATA_DIR, and OTHER_FLAGS to the flags besides --data-dir.
+choose_data_dir() {
+  DATA_DIR=${BALSA_DATA_DIR:-$1} OTHER_FLAGS=()
+  while shift && [ $# -gt 0 ]; do
+    case $1 in
+      --data-dir) DATA_DIR=${2:-}; shift ;;
+      --data-dir=*) DATA_DIR=${1#*=} ;;
+      *) OTHER_FLAGS+=("$1") ;;
+    esac
+  done
+  [[ $DATA_DIR == [^-]* ]] || die "--data-dir takes a directory"
+  DATA_DIR=$(realpath --canonicalize-missing --no-symlinks "$DATA_DIR")
 }
 
 check_machine() {
   local place=$CARGO_TARGET_DIR free_gib memory_gib
   [ "$(uname -s)" = Linux ] || die "Balsa runs only on Linux: use a virtual machine with Debian or Ubuntu"
   [[ $(uname -m) == @(x86_64|aarch64) ]] || die "Balsa runs only on amd64 and arm64, and this machine is $(uname -m)"
-  if [ -n "$GIVEN_BIN_DIR" ] || [ -x "$BIN/balsa" ]; then return; fi
   until [ -d "$place" ]; do place=$(dirname "$place"); done
   [ -w "$place" ] || die "cannot write to $place: set CARGO_TARGET_DIR to a directory that you own"
+  if [ -n "$GIVEN_BIN_DIR" ] || [ -x "$BIN/balsa" ]; then return; fi
   # An interrupted build has taken a part of the space already.
   free_gib=$(df --output=avail --block-size=1G "$place" | tail -n 1)
   [ -d "$BIN" ] || ((free_gib >= BUILD_DISK_GIB)) ||
@@ -71,17 +91,18 @@ check_ports() {
   [ ! -e "${BALSA_CONFIG:-/etc/balsa/config.yaml}" ] || return 0
   for port in 6443 2379 2380 10250; do
     [ -z "$(ss -Hltn "sport = :$port")" ] ||
-      die "port $port is in use, perhaps by a cluster that runs already: stop it (ss -ltnp names it), or choose other ports (./dev up --secure-port …)"
+      die "port $port is in use, and ss -ltnp names its program. If that is an earlier ./dev up, use its cluster (. $CARGO_TARGET_DIR/up.env) or stop it (./dev down)"
   done
 }
 
 up_with_containers() {
-  local image=$DATA_DIR/node/runtime/images/busybox.tar
+  local image=$DATA_DIR/node/runtime/images/busybox.tar marker=""
+  [ -e "$DATA_DIR/pki" ] || [ -e "$DATA_DIR/store" ] || marker=$DATA_DIR/$MARKER
   if [ ! -e "$image" ]; then
     mkdir -p "${image%/*}"
     "$BALSA_BIN_DIR/balsa" image-tar --program /bin/busybox --name balsa.local/busybox:latest --name balsa.local/busybox:1 --output "$image"
   fi
-  exec "$BALSA_BIN_DIR/balsa" up --data-dir "$DATA_DIR" "$@" > >(follow_cluster "$@")
+  exec "$BALSA_BIN_DIR/balsa" up --data-dir "$DATA_DIR" "$@" > >(follow_cluster "$marker" "$@")
 }
 
 up_simulated() {
@@ -89,8 +110,10 @@ up_simulated() {
 }
 
 # The followers copy the server's output, and add the examples once it is ready. They outlive Ctrl-C, to copy its last lines.
+# follow_cluster MARKER-TO-CREATE FLAGS...
 follow_cluster() {
-  local line flags
+  local marker=$1 line flags
+  shift
   trap '' INT TERM
   set +e
   flag() { sed -n "s/^--$1=//p" <<<"$flags" | tail -n 1; }
@@ -101,8 +124,18 @@ follow_cluster() {
     print_examples "another root shell" "curl -sS --retry 5 --retry-all-errors http://$(flag advertise-address):30080/" \
       "KUBECONFIG=${line#*=}" "ETCDCTL_ENDPOINTS=$(flag etcd-servers)" "ETCDCTL_CACERT=$(flag etcd-cafile)" \
       "ETCDCTL_CERT=$(flag etcd-certfile)" "ETCDCTL_KEY=$(flag etcd-keyfile)"
+    [ -z "$marker" ] || touch "$marker"
+    remember_data_dir
     echo "Ctrl-C stops the control plane, and ./dev down also the containers."
   done
+}
+
+# For ./dev down, and for subcommands such as `balsa backup`.
+remember_data_dir() {
+  local config=$CARGO_TARGET_DIR/up.yaml
+  printf '%s\n' "$DATA_DIR" >"$LAST_DATA_DIR"
+  printf 'data-dir: |-\n  %s\n' "$DATA_DIR" >"$config"
+  [ "$DATA_DIR" = "$DEFAULT_DATA_DIR" ] || printf 'export BALSA_CONFIG=%q\n' "$config" >>"$CARGO_TARGET_DIR/up.env"
 }
 
 follow_sandbox() {
@@ -147,7 +180,19 @@ TEXT
 }
 
 down() {
-  [[ $* == "" || $* == --wipe ]] || die "usage: ./dev down [--wipe]"
+  local last=$DEFAULT_DATA_DIR command
+  is_root || die "without root, the nodes are simulated: press Ctrl-C where ./dev up runs. To stop a cluster of root, run this as root"
+  [ ! -e "$LAST_DATA_DIR" ] || last=$(<"$LAST_DATA_DIR")
+  choose_data_dir "$last" "$@"
+  [[ ${OTHER_FLAGS[*]} == @(|--wipe) ]] || die "usage: ./dev down [--data-dir DIR] [--wipe]"
+  [ -e "$DATA_DIR" ] || { say "$DATA_DIR does not exist, so there is nothing to stop"; return; }
   [ -x "$BALSA_BIN_DIR/balsa" ] || die "nothing is built here, so nothing of ./dev up can run"
-  exec "$BALSA_BIN_DIR/balsa" down --data-dir "$DATA_DIR" "$@"
+  command=("$BALSA_BIN_DIR/balsa" down --data-dir "$DATA_DIR" "${OTHER_FLAGS[@]}")
+  if [ "${OTHER_FLAGS[*]}" = --wipe ]; then
+    [ -e "$DATA_DIR/$MARKER" ] || die "nothing shows that ./dev up created the cluster in $DATA_DIR. To delete it anyway, run: ${command[*]@Q}"
+    if [ "$DATA_DIR" = "$DEFAULT_DATA_DIR" ] && systemctl is-enabled --quiet balsa 2>/dev/null; then
+      die "the installed service may use $DATA_DIR too. To delete that cluster, first run: systemctl disable --now balsa"
+    fi
+  fi
+  exec "${command[@]}"
 }

@@ -11,12 +11,17 @@ grep '^    ' log >examples.sh
 says "successfully rolled out.*$WORKLOAD.*scaled by .*replicas: 3 → 2.*/registry/deployments/default/hello.*revision [0-9]+" bash -e examples.sh
 
 if [ -d data ]; then
+  says 'saved and checked' bash -c '. target/up.env && balsa backup'
+  mkdir foreign
+  refuses 'nothing shows that ./dev up created the cluster in .*/foreign' ./dev down --data-dir foreign --wipe
   refuses 'port 6443 is in use' ./dev up
   refuses 'namespaces cannot be created here.*leave out --node-name' setpriv --bounding-set=-sys_admin ./dev up --node-name other
 else
+  refuses 'press Ctrl-C' ./dev down
   refuses 'containers need root.*leave out --node-name' ./dev up --node-name other
 fi
+[ ! -d data ] || says "^$PWD/data\$" cat target/up.data-dir
 kill $server
 wait $server
 trap - EXIT
-[ ! -d data ] || says 'pods removed' ./dev down --wipe
+[ ! -d data ] || says 'pods removed' env -u BALSA_DATA_DIR ./dev down --wipe

@@ -22,3 +22,11 @@ refuses 'kubectl 1\.32 or newer could not be downloaded' chosen_kubectl
 sha256sum <served | cut -d' ' -f1 >checksum
 says 'gitVersion": "v1\.37\.3' chosen_kubectl
 omits downloading chosen_kubectl
+
+# A failed installation stops the script, also inside a condition. A busybox that needs libraries does not count.
+fake path/id 'echo 0'
+fake path/apt-get 'exit 100'
+fake path/ldd 'echo libc.so.6'
+refuses 'apt-get could not install busybox-static' env PATH="$PWD/path" bash -c '. ./dev help >/dev/null; need_static_busybox; install_missing || true'
+says 'start a one-node cluster' env PATH="$PWD/path" ./dev up --help
+refuses 'programs is nowhere, which lacks' env PATH="$PWD/path" ./dev package --programs nowhere
