@@ -52,7 +52,19 @@ impl Program {
     fn command(&self) -> Result<Command> {
         match self {
             Program::Balsa => balsa("store"),
-            Program::Stock(path) => Ok(Command::new(path)),
+            Program::Stock(path) => {
+                let mut command = Command::new(path);
+                command.args(self.is_balsa().then_some("store"));
+                Ok(command)
+            }
+        }
+    }
+
+    /// Another build of Balsa can take etcd's place.
+    fn is_balsa(&self) -> bool {
+        match self {
+            Program::Balsa => true,
+            Program::Stock(path) => path.ends_with("balsa"),
         }
     }
 
@@ -97,7 +109,7 @@ impl Group {
             let ended = member.ended();
             anyhow::ensure!(ended.is_none(), "a member did not start:\n{}", member.log_tail(10));
         }
-        if setup.program == Program::Balsa {
+        if setup.program.is_balsa() {
             eventually("an archive", PATIENCE, || runtime.block_on(keep_history(&group.endpoint(0))))?;
         }
         Ok(group)

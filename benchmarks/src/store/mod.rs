@@ -55,7 +55,7 @@ pub struct Options {
     /// Where the report goes; it is printed in any case.
     #[arg(skip)]
     pub write_to: Option<PathBuf>,
-    /// The etcd to compare with [default: the one on PATH]
+    /// The etcd to compare with, or another build of `balsa` [default: the etcd on PATH]
     #[arg(long, value_name = "PATH")]
     pub stock: Option<PathBuf>,
     /// Use TLS for peers and clients, with self-signed certificates
