@@ -114,7 +114,10 @@ rust() {
   . "$HOME/.cargo/env"
 }
 
-# need_cargo_tool CRATE [FLAGS]
+# need_cargo_tool CRATE: compiles it like the quick build, because optimizing it would take longer than running it.
 need_cargo_tool() {
-  command -v "$1" >/dev/null || { say "installing $1"; CARGO_TARGET_DIR=$CARGO_TARGET_DIR/tools cargo install --locked "$@"; }
+  ! command -v "$1" >/dev/null || return 0
+  say "installing $1"
+  RUSTC_WRAPPER=$PWD/.cargo/quick-rustc cargo install --locked --debug --config=profile.dev.{debug=false,debug-assertions=false,codegen-units=1} \
+    --root "$CARGO_TARGET_DIR/tools" --target-dir "$CARGO_TARGET_DIR/tools" "$1"
 }

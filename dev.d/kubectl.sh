@@ -10,13 +10,13 @@ need_kubectl() { find_kubectl || die "kubectl $KUBECTL_MINIMUM or newer could no
 
 find_kubectl() {
   local file=$CARGO_TARGET_DIR/tools/bin/kubectl download
-  [[ $PATH == "${file%/*}:"* ]] || PATH=${file%/*}:$PATH
   ! is_current_kubectl kubectl || return 0
   need_downloads; install_missing
   mkdir -p "${file%/*}"
   for download in kubectl_from_debian kubectl_from_upstream; do
     if "$download" "$file.partial" && chmod +x "$file.partial" && is_current_kubectl "$file.partial"; then
       mv "$file.partial" "$file"
+      hash -r
       return
     fi
   done

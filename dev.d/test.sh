@@ -20,10 +20,13 @@ run_tests() {
     [ ${#MISSING[@]} = 0 ] || die "the build needs these Debian packages, and --unit installs nothing: ${MISSING[*]}"
   else
     is_root || die "the tests create namespaces and containers: run ./dev test as root, or ./dev test --unit"
+    create_namespaces || die "the tests need namespaces, which cannot be created here: use a virtual machine or a privileged container, or ./dev test --unit"
     check_machine
+    [ -d "$CARGO_TARGET_DIR/test-results" ] || check_disk "$TEST_DISK_GIB"
     need_run; need_test; need_lab; install_missing
   fi
   rust
+  cargo test "${cargo_flags[@]}" --help >/dev/null || die "usage: ./dev test [--all] [--unit] [FILTER] [CARGO-FLAGS]"
 
   local results=$CARGO_TARGET_DIR/test-results
   mkdir -p "$results"

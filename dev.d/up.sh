@@ -1,13 +1,12 @@
 # shellcheck shell=bash
 # ./dev up and ./dev down.
 
-# What the quick build needs, with cargo's downloads.
-BUILD_DISK_GIB=5
-BUILD_MEMORY_GIB=3
 SIMULATED_NODES=3
 DEFAULT_DATA_DIR=/var/lib/balsa
 # Names the data directory of the last cluster that came up.
 LAST_DATA_DIR=$CARGO_TARGET_DIR/up.data-dir
+# Names that of the last ./dev up, which may have failed. It is empty after simulated nodes.
+LAST_ATTEMPT=$CARGO_TARGET_DIR/up.attempt
 # In a data directory, it proves that ./dev up created the cluster. A wipe removes it with its folder.
 MARKER=node/runtime/created-by-dev-up
 
@@ -15,6 +14,8 @@ up() {
   local obstacle
   choose_data_dir "$DEFAULT_DATA_DIR" "$@"
   check_machine
+  mkdir -p "$CARGO_TARGET_DIR"
+  printf '%s\n' "$DATA_DIR" >"$LAST_ATTEMPT"
   if [ -n "$GIVEN_BIN_DIR" ]; then check_programs BALSA_BIN_DIR "$GIVEN_BIN_DIR"; else need_build; fi
   find_kubectl || say "no current kubectl could be downloaded; the examples need a kubectl on the PATH"
   install_missing
@@ -33,33 +34,18 @@ up() {
   if [ -n "$obstacle" ]; then up_simulated; else up_with_containers "${OTHER_FLAGS[@]}"; fi
 }
 
-# choose_data_dir DEFAULT FLAGS...: sets DATA_DIR, and OTHER_FLAGS to the flags besides --data-dir.
+# choose_data_dir DEFAULT FLAGS...: sets DATA_DIR, IS_DATA_DIR_GIVEN, and OTHER_FLAGS to the flags besides --data-dir.
 choose_data_dir() {
-  DATA_DIR=${BALSA_DATA_DIR:-$1} OTHER_FLAGS=()
+  DATA_DIR=${BALSA_DATA_DIR:-$1} IS_DATA_DIR_GIVEN=${BALSA_DATA_DIR:+1} OTHER_FLAGS=()
   while shift && [ $# -gt 0 ]; do
     case $1 in
-      --data-dir) DATA_DIR=${2:-}; shift ;;
-      --data-dir=*) DATA_DIR=${1#*=} ;;
+      --data-dir) DATA_DIR=${2:-} IS_DATA_DIR_GIVEN=1; shift ;;
+      --data-dir=*) DATA_DIR=${1#*=} IS_DATA_DIR_GIVEN=1 ;;
       *) OTHER_FLAGS+=("$1") ;;
     esac
   done
   [[ $DATA_DIR == [^-]* ]] || die "--data-dir takes a directory"
-  DATA_DIR=$(realpath --canonicalize-missing --no-symlinks "$DATA_DIR")
-}
-
-check_machine() {
-  local place=$CARGO_TARGET_DIR free_gib memory_gib
-  [ "$(uname -s)" = Linux ] || die "Balsa runs only on Linux: use a virtual machine with Debian or Ubuntu"
-  [[ $(uname -m) == @(x86_64|aarch64) ]] || die "Balsa runs only on amd64 and arm64, and this machine is $(uname -m)"
-  until [ -d "$place" ]; do place=$(dirname "$place"); done
-  [ -w "$place" ] || die "cannot write to $place: set CARGO_TARGET_DIR to a directory that you own"
-  if [ -n "$GIVEN_BIN_DIR" ] || [ -x "$BIN/balsa" ]; then return; fi
-  # An interrupted build has taken a part of the space already.
-  free_gib=$(df --output=avail --block-size=1G "$place" | tail -n 1)
-  [ -d "$BIN" ] || ((free_gib >= BUILD_DISK_GIB)) ||
-    die "the build needs $BUILD_DISK_GIB GiB, and $place has $((free_gib)): free some space, or set CARGO_TARGET_DIR"
-  memory_gib=$(awk '/^(Mem|Swap)Total:/ { kib += $2 } END { printf "%.0f", kib / 1048576 }' /proc/meminfo)
-  ((memory_gib >= BUILD_MEMORY_GIB)) || die "the build needs $BUILD_MEMORY_GIB GiB of memory, and this machine has $memory_gib: add swap space"
+  DATA_DIR=$(realpath --canonicalize-missing --no-symlinks "$(absolute "$DATA_DIR")")
 }
 
 # Prints why containers cannot run here, or nothing. It installs the runtime only where that can work.
@@ -67,7 +53,7 @@ obstacle_to_containers() {
   local error
   if ! is_root; then
     echo "containers need root"
-  elif ! error=$(unshare --mount --net --pid --fork --mount-proc true 2>&1); then
+  elif ! error=$(create_namespaces 2>&1); then
     echo "namespaces cannot be created here ($error)"
   elif ! (need_run && install_missing) >&2; then
     echo "the container runtime could not be installed"
@@ -106,6 +92,7 @@ up_with_containers() {
 }
 
 up_simulated() {
+  : >"$LAST_ATTEMPT"
   exec "$BALSA_BIN_DIR/balsa" sandbox --nodes "$SIMULATED_NODES" > >(follow_sandbox)
 }
 
@@ -121,13 +108,22 @@ follow_cluster() {
     printf '%s\n' "$line"
     [[ $line == '  export KUBECONFIG='* ]] || continue
     flags=$("$BALSA_BIN_DIR/balsa" up --data-dir "$DATA_DIR" "$@" --print-flags apiserver)
-    print_examples "another root shell" "curl -sS --retry 5 --retry-all-errors http://$(flag advertise-address):30080/" \
+    print_examples "another root shell" "$(request_to_workload "$(flag advertise-address)")" \
       "KUBECONFIG=${line#*=}" "ETCDCTL_ENDPOINTS=$(flag etcd-servers)" "ETCDCTL_CACERT=$(flag etcd-cafile)" \
       "ETCDCTL_CERT=$(flag etcd-certfile)" "ETCDCTL_KEY=$(flag etcd-keyfile)"
     [ -z "$marker" ] || touch "$marker"
     remember_data_dir
     echo "Ctrl-C stops the control plane, and ./dev down also the containers."
   done
+}
+
+# request_to_workload NODE-ADDRESS. A machine without a network has only a loopback address, on which no node port listens.
+request_to_workload() {
+  case $1 in
+    127.* | ::1) echo "kubectl get --raw /api/v1/namespaces/default/services/hello:80/proxy/" ;;
+    *:*) echo "curl -sS --retry 5 --retry-all-errors 'http://[$1]:30080/'" ;;
+    *) echo "curl -sS --retry 5 --retry-all-errors http://$1:30080/" ;;
+  esac
 }
 
 # For ./dev down, and for subcommands such as `balsa backup`.
@@ -151,10 +147,10 @@ follow_sandbox() {
 # print_examples SHELL COMMAND-THAT-SHOWS-THE-WORKLOAD VARIABLE=VALUE...
 print_examples() {
   local file=$CARGO_TARGET_DIR/up.env
-  mkdir -p "$CARGO_TARGET_DIR"
   {
     printf 'export PATH=%q:%q:"$PATH"\n' "$BALSA_BIN_DIR" "$CARGO_TARGET_DIR/tools/bin"
     echo "unset ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY"
+    printf '[ "${BALSA_CONFIG:-}" != %q ] || unset BALSA_CONFIG\n' "$CARGO_TARGET_DIR/up.yaml"
     printf 'export %q\n' "${@:3}"
   } >"$file"
   cat <<TEXT
@@ -185,7 +181,8 @@ down() {
   [ ! -e "$LAST_DATA_DIR" ] || last=$(<"$LAST_DATA_DIR")
   choose_data_dir "$last" "$@"
   [[ ${OTHER_FLAGS[*]} == @(|--wipe) ]] || die "usage: ./dev down [--data-dir DIR] [--wipe]"
-  [ -e "$DATA_DIR" ] || { say "$DATA_DIR does not exist, so there is nothing to stop"; return; }
+  [ -n "$IS_DATA_DIR_GIVEN" ] || [ ! -e "$LAST_ATTEMPT" ] || compare_with_last_attempt
+  [ -e "$DATA_DIR" ] || { say "$DATA_DIR does not exist, so no cluster runs there"; return; }
   [ -x "$BALSA_BIN_DIR/balsa" ] || die "nothing is built here, so nothing of ./dev up can run"
   command=("$BALSA_BIN_DIR/balsa" down --data-dir "$DATA_DIR" "${OTHER_FLAGS[@]}")
   if [ "${OTHER_FLAGS[*]}" = --wipe ]; then
@@ -195,4 +192,13 @@ down() {
     fi
   fi
   exec "${command[@]}"
+}
+
+# The user may mean the last ./dev up, and not the last cluster that came up.
+compare_with_last_attempt() {
+  local attempt
+  attempt=$(<"$LAST_ATTEMPT")
+  [ -n "$attempt" ] || say "the last ./dev up simulated its nodes: press Ctrl-C where it runs"
+  [ "$attempt" = "$DATA_DIR" ] || [ "${OTHER_FLAGS[*]}" != --wipe ] ||
+    die "the last ./dev up used ${attempt:-no directory}, and not $DATA_DIR: name the directory to delete with --data-dir"
 }

@@ -29,4 +29,4 @@ fake path/apt-get 'exit 100'
 fake path/ldd 'echo libc.so.6'
 refuses 'apt-get could not install busybox-static' env PATH="$PWD/path" bash -c '. ./dev help >/dev/null; need_static_busybox; install_missing || true'
 says 'start a one-node cluster' env PATH="$PWD/path" ./dev up --help
-refuses 'programs is nowhere, which lacks' env PATH="$PWD/path" ./dev package --programs nowhere
+refuses 'programs is /.*/nowhere, which lacks' env PATH="$PWD/path" ./dev package --programs nowhere
