@@ -35,6 +35,7 @@ for depth in 62 200; do
   done
 done
 says 'n55.* 200$' send GET /apis/example.com/v1/any json ''
+says 'name: n120' curl -sf --unix-socket api.sock -H 'Accept: application/yaml' http://localhost/apis/example.com/v1/any
 says ' 200$' send GET /openapi/v3/apis/example.com/v1 json ''
 
 for expression in "$(nested 240 '-(' 1 ')')" "$(nested 248 '[' 1 ']')" "$(nested 120 'size([' 1 '])')" "$(nested 120 '[1].map(x, ' 1 ')')" \

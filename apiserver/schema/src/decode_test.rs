@@ -43,13 +43,20 @@ fn bodies() {
 /// On the stack of a worker thread this would end the server.
 #[test]
 fn a_body_of_nothing_but_brackets_is_refused() {
-    for (bracket, format) in [("[", "json"), ("{\"a\":", "json"), ("[", "yaml"), ("- ", "yaml")] {
-        let body = bracket.repeat(limits::REQUEST_BODY_BYTES / bracket.len());
-        let kind = script::kind("v1 ConfigMap");
-        let refused = decode::object(kind, body.as_bytes(), format, FieldValidation::Warn);
-        assert_eq!(refused.expect_err("no object").code(), 400, "{bracket}");
-        assert_eq!(apply_body(body.as_bytes(), FieldValidation::Warn).expect_err("no object").code(), 400);
-    }
+    let refuse = || {
+        for (bracket, format) in [("[", "json"), ("{\"a\":", "json"), ("[", "yaml"), ("- ", "yaml")] {
+            let body = bracket.repeat(limits::REQUEST_BODY_BYTES / bracket.len());
+            let kind = script::kind("v1 ConfigMap");
+            let refused = decode::object(kind, body.as_bytes(), format, FieldValidation::Warn);
+            assert_eq!(refused.expect_err("no object").code(), 400, "{bracket}");
+            assert_eq!(
+                apply_body(body.as_bytes(), FieldValidation::Warn).expect_err("no object").code(),
+                400
+            );
+        }
+    };
+    // Half the stack of a worker thread of the quick build. `packaging/check` tries the release.
+    std::thread::Builder::new().stack_size(8 << 20).spawn(refuse).unwrap().join().unwrap();
 }
 
 /// The largest bodies are gone through once, not once for each of their parts: that would take minutes.

@@ -223,12 +223,16 @@ fn what_an_older_version_stored_is_repaired_when_it_is_read() {
 
 #[test]
 fn the_deepest_object_is_served_in_a_list_as_yaml() {
-    let object = (1..limits::NESTING).fold(json!({}), |inner, _| json!({"a": inner}));
-    for wrapped in [json!({"items": [object]}), json!({"rows": [{"object": object}]})] {
-        let json = wrapped.to_string();
-        assert_eq!(measure::parse_wrapped(json.as_bytes()).expect("JSON"), wrapped);
-        assert_eq!(to_yaml(json.as_bytes()).expect("YAML").matches("a:").count(), limits::NESTING - 1);
-    }
+    let serve = || {
+        let object = (1..limits::NESTING).fold(json!({}), |inner, _| json!({"a": inner}));
+        for wrapped in [json!({"items": [object]}), json!({"rows": [{"object": object}]})] {
+            let json = wrapped.to_string();
+            assert_eq!(measure::parse_wrapped(json.as_bytes()).expect("JSON"), wrapped);
+            assert_eq!(to_yaml(json.as_bytes()).expect("YAML").matches("a:").count(), limits::NESTING - 1);
+        }
+    };
+    // Half the stack of a worker thread of the quick build. `packaging/check` tries the release.
+    std::thread::Builder::new().stack_size(8 << 20).spawn(serve).unwrap().join().unwrap();
 }
 
 #[test]
