@@ -15,7 +15,7 @@ install_missing() {
   [ ${#MISSING[@]} -gt 0 ] || return 0
   mapfile -t MISSING < <(printf '%s\n' "${MISSING[@]}" | sort -u)
   command -v apt-get >/dev/null || die "missing: ${MISSING[*]} (Debian package names); install them with this system's package tool and call again"
-  is_root || die "missing: ${MISSING[*]}; run as root, or install them with: sudo apt-get install ${MISSING[*]}"
+  is_root || die "missing: ${MISSING[*]}; run as root, or install them with: sudo apt-get update && sudo apt-get install ${MISSING[*]}"
   for entry in "${UNWANTED_SERVICES[@]}"; do
     if [[ " ${MISSING[*]} " == *" ${entry%:*} "* ]] && ! dpkg --status "${entry%:*}" &>/dev/null; then new_services+=("${entry#*:}"); fi
   done

@@ -18,6 +18,7 @@ run_tests() {
   need_build
   if [ -n "$unit" ]; then
     [ ${#MISSING[@]} = 0 ] || die "the build needs these Debian packages, and --unit installs nothing: ${MISSING[*]}"
+    check_machine
   else
     is_root || die "the tests create namespaces and containers: run ./dev test as root, or ./dev test --unit"
     create_namespaces || die "the tests need namespaces, which cannot be created here: use a virtual machine or a privileged container, or ./dev test --unit"

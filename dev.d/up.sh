@@ -3,6 +3,7 @@
 
 SIMULATED_NODES=3
 DEFAULT_DATA_DIR=/var/lib/balsa
+CONFIG_FILE=${BALSA_CONFIG:-/etc/balsa/config.yaml}
 # Names the data directory of the last cluster that came up.
 LAST_DATA_DIR=$CARGO_TARGET_DIR/up.data-dir
 # Names that of the last ./dev up, which may have failed. It is empty after simulated nodes.
@@ -58,7 +59,7 @@ obstacle_to_containers() {
   elif ! (need_run && install_missing) >&2; then
     echo "the container runtime could not be installed"
   elif ! error=$(unshare --net sh -c 'ip link add one type veth peer name two && nft add table ip balsa' 2>&1); then
-    echo "this kernel has no veth or no nftables (${error%%$'\n'*})"
+    echo "veth or nftables cannot be used here (${error%%$'\n'*})"
   elif ! error=$(run_a_container 2>&1); then
     echo "runc cannot start a container here (${error##*$'\n'})"
   fi
@@ -74,7 +75,7 @@ run_a_container() (
 # `balsa up` checks all its ports, but only after the build. Its configuration file may choose others.
 check_ports() {
   local port
-  [ ! -e "${BALSA_CONFIG:-/etc/balsa/config.yaml}" ] || return 0
+  [ ! -e "$CONFIG_FILE" ] || return 0
   for port in 6443 2379 2380 10250; do
     [ -z "$(ss -Hltn "sport = :$port")" ] ||
       die "port $port is in use, and ss -ltnp names its program. If that is an earlier ./dev up, use its cluster (. $CARGO_TARGET_DIR/up.env) or stop it (./dev down)"
@@ -99,14 +100,14 @@ up_simulated() {
 # The followers copy the server's output, and add the examples once it is ready. They outlive Ctrl-C, to copy its last lines.
 # follow_cluster MARKER-TO-CREATE FLAGS...
 follow_cluster() {
-  local marker=$1 line flags
+  local marker=$1 line flags=""
   shift
   trap '' INT TERM
   set +e
   flag() { sed -n "s/^--$1=//p" <<<"$flags" | tail -n 1; }
   while IFS= read -r line; do
     printf '%s\n' "$line"
-    [[ $line == '  export KUBECONFIG='* ]] || continue
+    [[ -z $flags && $line == '  export KUBECONFIG='* ]] || continue
     flags=$("$BALSA_BIN_DIR/balsa" up --data-dir "$DATA_DIR" "$@" --print-flags apiserver)
     print_examples "another root shell" "$(request_to_workload "$(flag advertise-address)")" \
       "KUBECONFIG=${line#*=}" "ETCDCTL_ENDPOINTS=$(flag etcd-servers)" "ETCDCTL_CACERT=$(flag etcd-cafile)" \
@@ -131,7 +132,9 @@ remember_data_dir() {
   local config=$CARGO_TARGET_DIR/up.yaml
   printf '%s\n' "$DATA_DIR" >"$LAST_DATA_DIR"
   printf 'data-dir: |-\n  %s\n' "$DATA_DIR" >"$config"
-  [ "$DATA_DIR" = "$DEFAULT_DATA_DIR" ] || printf 'export BALSA_CONFIG=%q\n' "$config" >>"$CARGO_TARGET_DIR/up.env"
+  if [ "$DATA_DIR" != "$DEFAULT_DATA_DIR" ] || grep -qs '^data-dir' "$CONFIG_FILE"; then
+    printf 'export BALSA_CONFIG=%q\n' "$config" >>"$CARGO_TARGET_DIR/up.env"
+  fi
 }
 
 follow_sandbox() {
@@ -170,7 +173,7 @@ Three things to try in $1. None pulls an image.
 
   3. See the same object in the store:
     balsactl get /registry/deployments/ --prefix --keys-only
-    balsactl history /registry/deployments/default/hello --limit 3
+    balsactl history /registry/deployments/default/hello --limit 3 | cut -c -120
 
 TEXT
 }
@@ -182,8 +185,8 @@ down() {
   choose_data_dir "$last" "$@"
   [[ ${OTHER_FLAGS[*]} == @(|--wipe) ]] || die "usage: ./dev down [--data-dir DIR] [--wipe]"
   [ -n "$IS_DATA_DIR_GIVEN" ] || [ ! -e "$LAST_ATTEMPT" ] || compare_with_last_attempt
-  [ -e "$DATA_DIR" ] || { say "$DATA_DIR does not exist, so no cluster runs there"; return; }
-  [ -x "$BALSA_BIN_DIR/balsa" ] || die "nothing is built here, so nothing of ./dev up can run"
+  [ -e "$DATA_DIR/lock" ] || [ -e "$DATA_DIR/pki" ] || { say "$DATA_DIR holds no cluster"; return; }
+  [ -x "$BALSA_BIN_DIR/balsa" ] || die "$BALSA_BIN_DIR has no balsa: set BALSA_BIN_DIR and CARGO_TARGET_DIR as for ./dev up"
   command=("$BALSA_BIN_DIR/balsa" down --data-dir "$DATA_DIR" "${OTHER_FLAGS[@]}")
   if [ "${OTHER_FLAGS[*]}" = --wipe ]; then
     [ -e "$DATA_DIR/$MARKER" ] || die "nothing shows that ./dev up created the cluster in $DATA_DIR. To delete it anyway, run: ${command[*]@Q}"

@@ -12,7 +12,7 @@ says "successfully rolled out.*$WORKLOAD.*scaled by .*replicas: 3 → 2.*/regist
 
 if [ -d data ]; then
   says 'saved and checked' bash -c '. target/up.env && balsa backup'
-  mkdir foreign
+  mkdir -p foreign/pki
   refuses 'nothing shows that ./dev up created the cluster in .*/foreign' ./dev down --data-dir foreign --wipe
   (cd foreign && refuses 'port 6443 is in use' ../dev up --data-dir other)
   refuses "used $PWD/foreign/other, and not $PWD/data: name the" env -u BALSA_DATA_DIR ./dev down --wipe
@@ -28,3 +28,4 @@ kill $server
 wait $server
 trap - EXIT
 [ ! -d data ] || says 'pods removed' env -u BALSA_DATA_DIR ./dev down --wipe
+[ ! -d data ] || says 'holds no cluster' ./dev down --wipe
