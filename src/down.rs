@@ -131,13 +131,7 @@ async fn begin_wipe(layout: &Layout, args: &Args) -> Result<()> {
 }
 
 fn own_folders(layout: &Layout) -> Result<Vec<PathBuf>> {
-    let folders = [
-        layout.node_dir(),
-        layout.store_dir(),
-        layout.pki_dir(),
-        layout.manifests_dir(),
-        layout.sandbox_dir(),
-    ];
+    let folders = layout.wiped_dirs();
     if let Some(link) = folders.iter().find(|folder| folder.is_symlink()) {
         bail!(
             "{} is a link, and --wipe follows none: no data was removed. Remove the link and, if you wish, its target; \
@@ -150,7 +144,9 @@ fn own_folders(layout: &Layout) -> Result<Vec<PathBuf>> {
 
 /// Removes what `balsa up` makes in its directory, and the directory if nothing else is in it.
 fn wipe(layout: &Layout) -> Result<()> {
-    for folder in own_folders(layout)? {
+    let folders = own_folders(layout)?;
+    crate::preexisting::rescue(layout)?;
+    for folder in folders {
         remove_tree(&folder).with_context(|| format!("remove {}", folder.display()))?;
         step::reached("folder removed");
     }
@@ -280,6 +276,40 @@ mod tests {
         fs::remove_file(&theirs).expect("removes");
         wipe(&layout).expect("wipes again");
         assert!(!layout.data_dir.exists());
+    }
+
+    #[test]
+    fn files_that_were_there_first_survive_a_start_and_a_wipe() {
+        let folder = tempfile::tempdir().unwrap();
+        let layout = Layout::under(folder.path()).unwrap();
+        let write = |name: &str, text: &str| {
+            let path = folder.path().join(name);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, text).unwrap();
+        };
+        let theirs = ["kubeconfig", "manifests/web.yaml", "node/src/app.js", "pki/ca.key", "store/index.js"];
+        let ours = ["kubeconfig", "node/pods/secret", "pki/admin.key"];
+        for name in theirs {
+            write(name, "theirs");
+        }
+        for _start in 0..2 {
+            let _lock = DataDirLock::acquire(&layout, &[]).unwrap();
+            for name in ours {
+                write(name, "ours");
+            }
+        }
+        assert!(layout.manifests_dir().join("web.yaml").exists(), "a static pod must still start");
+
+        wipe(&layout).unwrap();
+
+        let kept = |name: &str| -> Vec<String> {
+            let folders = fs::read_dir(folder.path()).unwrap().flatten();
+            folders.filter_map(|aside| fs::read_to_string(aside.path().join(name)).ok()).collect()
+        };
+        for name in theirs {
+            assert_eq!(kept(name), ["theirs"], "{name}");
+        }
+        assert!(kept("node/pods/secret").is_empty() && kept("pki/admin.key").is_empty());
     }
 
     #[test]

@@ -15,7 +15,7 @@ use super::part::Part;
 /// programs/           the program that balsa upgrade selected, and the previous one
 /// manifests/          static pods: what lies here runs on this node
 /// apply/              manifests that a control plane keeps applied; applied.json lists their objects
-/// set-aside-TIME/     store and certificates of an earlier membership
+/// set-aside-TIME/     store and certificates of an earlier membership, or files that were here before Balsa
 /// balsa.pid, lock, PART.lock, node-name, runtime-endpoint (of a runtime that is not ours)
 /// ```
 #[derive(Debug, Clone)]
@@ -72,6 +72,20 @@ impl Layout {
 
     pub fn joining_file(&self) -> PathBuf {
         self.data_dir.join("joining.json")
+    }
+
+    /// Lists what the wiped folders held before the first start. Each relative path ends with a zero byte.
+    pub fn preexisting_file(&self) -> PathBuf {
+        self.data_dir.join("balsa-preexisting")
+    }
+
+    /// The folders that `balsa down --wipe` removes.
+    pub fn wiped_dirs(&self) -> [PathBuf; 5] {
+        [self.node_dir(), self.store_dir(), self.pki_dir(), self.manifests_dir(), self.sandbox_dir()]
+    }
+
+    pub fn new_set_aside_dir(&self) -> PathBuf {
+        self.data_dir.join(format!("set-aside-{}", jiff::Timestamp::now().strftime("%Y%m%dT%H%M%S%.3fZ")))
     }
 
     pub fn saved_flags_file(&self) -> PathBuf {

@@ -24,6 +24,7 @@ mod manual;
 mod monitoring;
 mod node;
 mod part;
+mod preexisting;
 mod presence;
 mod process;
 mod reconfigure;

@@ -54,8 +54,7 @@ fn move_store(layout: &Layout, folder: &Path) -> Result<()> {
 }
 
 fn create_folder(layout: &Layout) -> Result<PathBuf> {
-    let folder =
-        layout.data_dir.join(format!("set-aside-{}", jiff::Timestamp::now().strftime("%Y%m%dT%H%M%S%.3fZ")));
+    let folder = layout.new_set_aside_dir();
     fs::DirBuilder::new()
         .mode(0o700)
         .create(&folder)
