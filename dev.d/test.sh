@@ -23,6 +23,8 @@ run_tests() {
     is_root || die "the tests create namespaces and containers: run ./dev test as root, or ./dev test --unit"
     create_namespaces || die "the tests need namespaces, which cannot be created here: use a virtual machine or a privileged container, or ./dev test --unit"
     check_machine
+    [ -z "$GIVEN_BIN_DIR" ] || check_programs BALSA_BIN_DIR "$GIVEN_BIN_DIR"
+    [ -d "$BIN" ] || check_disk $((BUILD_DISK_GIB + TEST_DISK_GIB))
     [ -d "$CARGO_TARGET_DIR/test-results" ] || check_disk "$TEST_DISK_GIB"
     need_run; need_test; need_lab; install_missing
   fi

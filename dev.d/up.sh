@@ -47,6 +47,7 @@ choose_data_dir() {
   done
   [[ $DATA_DIR == [^-]* ]] || die "--data-dir takes a directory"
   DATA_DIR=$(realpath --canonicalize-missing --no-symlinks "$(absolute "$DATA_DIR")")
+  [ -d "$DATA_DIR" ] || [ ! -e "$DATA_DIR" ] || die "--data-dir takes a directory, and $DATA_DIR is a file"
 }
 
 # Prints why containers cannot run here, or nothing. It installs the runtime only where that can work.
@@ -185,7 +186,7 @@ down() {
   choose_data_dir "$last" "$@"
   [[ ${OTHER_FLAGS[*]} == @(|--wipe) ]] || die "usage: ./dev down [--data-dir DIR] [--wipe]"
   [ -n "$IS_DATA_DIR_GIVEN" ] || [ ! -e "$LAST_ATTEMPT" ] || compare_with_last_attempt
-  [ -e "$DATA_DIR/lock" ] || [ -e "$DATA_DIR/pki" ] || { say "$DATA_DIR holds no cluster"; return; }
+  [ -e "$DATA_DIR/lock" ] || [ -e "$DATA_DIR/pki" ] || { say "$DATA_DIR holds no cluster; name another directory with --data-dir"; return; }
   [ -x "$BALSA_BIN_DIR/balsa" ] || die "$BALSA_BIN_DIR has no balsa: set BALSA_BIN_DIR and CARGO_TARGET_DIR as for ./dev up"
   command=("$BALSA_BIN_DIR/balsa" down --data-dir "$DATA_DIR" "${OTHER_FLAGS[@]}")
   if [ "${OTHER_FLAGS[*]}" = --wipe ]; then
