@@ -3,8 +3,8 @@
 #![expect(clippy::disallowed_methods, reason = "a command: no server shares its threads")]
 
 mod leave;
+mod other_node;
 
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -52,6 +52,7 @@ pub async fn run(args: &Args) -> Result<()> {
     );
     let layout = Layout::under(&args.data_dir)?;
     ensure!(layout.is_ours(), "{} was not made by balsa up: nothing was done", layout.data_dir.display());
+    let needs_teardown = needs_teardown(&layout)?;
     // With a linked folder, the wipe is refused only after the pods have stopped: without the link, nothing finds them.
     if args.wipe && own_folders(&layout).is_ok() {
         begin_wipe(&layout, args).await?;
@@ -60,12 +61,16 @@ pub async fn run(args: &Args) -> Result<()> {
     step::reached("stopped");
     // A damaged machine.json must not keep the containers alive.
     let state = State::find(&layout).ok().flatten();
-    crate::vip::remove(state.as_ref()).await?;
+    if needs_teardown {
+        crate::vip::remove(state.as_ref()).await?;
+    }
+    let node = node_config(&layout, state.as_ref());
     // A store machine has no container runtime to ask.
-    if exists(&layout.node_dir())? {
-        tear_down_node(&layout, state.as_ref(), args).await?;
+    if needs_teardown && exists(&layout.node_dir())? {
+        tear_down_node(&layout, &node).await?;
     }
     if args.wipe {
+        balsa_nodeagent::teardown::remove_logs(&node);
         wipe(&layout)?;
         if let Some(state) = state.filter(|state| !state.is_sole() && !state.is_removed) {
             println!(
@@ -77,19 +82,36 @@ pub async fn run(args: &Args) -> Result<()> {
     Ok(())
 }
 
-async fn tear_down_node(layout: &Layout, state: Option<&State>, args: &Args) -> Result<()> {
+/// Fails if the teardown is needed, but would take the network from another node.
+fn needs_teardown(layout: &Layout) -> Result<bool> {
+    if !exists(&layout.node_dir())? {
+        return Ok(true);
+    }
+    let Some(other) = other_node::using_the_network(layout)? else { return Ok(true) };
+    let other = other.display();
+    ensure!(
+        exists(&layout.node_down_file())?,
+        "nothing was done, because the node in {other} would lose its pod network: \
+         first run balsa down --data-dir {other}, then this command, and then start that node again"
+    );
+    Ok(false)
+}
+
+fn node_config(layout: &Layout, state: Option<&State>) -> balsa_nodeagent::Config {
+    let cluster = state.map(|state| state.cluster.clone()).unwrap_or_default();
+    balsa_nodeagent::Config {
+        root_dir: layout.node_dir(),
+        pod_logs_dir: POD_LOGS_DIR.into(),
+        cluster_dns: vec![cluster.dns_address()],
+        ..balsa_nodeagent::Config::in_data_dir(&layout.runtime_dir())
+    }
+}
+
+async fn tear_down_node(layout: &Layout, node: &balsa_nodeagent::Config) -> Result<()> {
     // A frozen container would not stop. The other faults go with their pods.
     if let Err(error) = balsa_experiments::executor::recover(&layout.faults_dir()).await {
         eprintln!("cannot end a chaos fault: {error:#}");
     }
-    let cluster = state.map(|state| state.cluster.clone()).unwrap_or_default();
-    let node = balsa_nodeagent::Config::in_data_dir(&layout.runtime_dir());
-    let node = balsa_nodeagent::Config {
-        root_dir: layout.node_dir(),
-        pod_logs_dir: POD_LOGS_DIR.into(),
-        cluster_dns: vec![cluster.dns_address()],
-        ..node
-    };
     // Ours last: with it go the network and the mounts that the other's pods still use.
     let external = external_runtime(layout)?.map(RuntimeChoice::Endpoint);
     let runtimes = external.into_iter().chain([node.runtime.clone()]);
@@ -104,9 +126,6 @@ async fn tear_down_node(layout: &Layout, state: Option<&State>, args: &Args) -> 
     // A full disk must not stop a wipe.
     if let Err(error) = std::fs::write(layout.node_down_file(), "") {
         eprintln!("cannot record that the node is down: {error}");
-    }
-    if args.wipe {
-        balsa_nodeagent::teardown::remove_logs(&node);
     }
     Ok(())
 }
@@ -179,13 +198,10 @@ fn wipe(layout: &Layout) -> Result<()> {
     let data_dir = layout.data_dir.display();
     match std::fs::remove_dir(&layout.data_dir) {
         Ok(()) => println!("{data_dir} removed"),
-        Err(error) if error.kind() == ErrorKind::DirectoryNotEmpty => {
-            println!(
-                "{data_dir} emptied, but for backups, data that was set aside, and what balsa did not put there"
-            );
-        }
-        // A disk of its own, or a link.
-        Err(error) => println!("{data_dir} emptied; the directory itself stays: {error}"),
+        // It has other files, or is a disk of its own or a link.
+        Err(_) => println!(
+            "{data_dir} emptied, but for backups, data that was set aside, and files outside Balsa's folders"
+        ),
     }
     Ok(())
 }
@@ -287,8 +303,9 @@ mod tests {
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, text).unwrap();
         };
-        let theirs = ["kubeconfig", "manifests/web.yaml", "node/src/app.js", "pki/ca.key", "store/index.js"];
-        let ours = ["kubeconfig", "node/pods/secret", "pki/admin.key"];
+        let theirs =
+            ["kubeconfig", "lock", "manifests/web.yaml", "node/src/app.js", "pki/ca.key", "store/index.js"];
+        let ours = ["balsa.pid", "kubeconfig", "node/pods/secret", "pki/admin.key"];
         for name in theirs {
             write(name, "theirs");
         }
@@ -299,6 +316,7 @@ mod tests {
             }
         }
         assert!(layout.manifests_dir().join("web.yaml").exists(), "a static pod must still start");
+        write("manifests/later.yaml", "theirs");
 
         wipe(&layout).unwrap();
 
@@ -306,7 +324,7 @@ mod tests {
             let folders = fs::read_dir(folder.path()).unwrap().flatten();
             folders.filter_map(|aside| fs::read_to_string(aside.path().join(name)).ok()).collect()
         };
-        for name in theirs {
+        for name in theirs.into_iter().chain(["manifests/later.yaml"]) {
             assert_eq!(kept(name), ["theirs"], "{name}");
         }
         assert!(kept("node/pods/secret").is_empty() && kept("pki/admin.key").is_empty());

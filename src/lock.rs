@@ -16,7 +16,6 @@ use nix::fcntl::{Flock, FlockArg};
 use super::layout::Layout;
 use super::part::Part;
 use super::preexisting;
-use super::presence::exists;
 
 /// Keeps a second process from running the same parts.
 pub struct DataDirLock {
@@ -28,11 +27,10 @@ impl DataDirLock {
     pub fn acquire(layout: &Layout, only: &[Part]) -> Result<Self> {
         let data_dir = layout.data_dir.display();
         std::fs::create_dir_all(&layout.data_dir).with_context(|| format!("create {data_dir}"))?;
-        if !exists(&layout.lock_file())? {
+        if !layout.is_ours() {
             // The processes of several parts may start together.
             let _first = FilesLock::acquire(layout)?;
             preexisting::record(layout)?;
-            open(&layout.lock_file())?;
         }
         let mode =
             if only.is_empty() { FlockArg::LockExclusiveNonblock } else { FlockArg::LockSharedNonblock };

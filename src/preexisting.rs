@@ -8,29 +8,32 @@ use std::ffi::OsStr;
 use std::fs;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::DirBuilderExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
 use crate::layout::Layout;
-use crate::presence::{exists, if_found};
+use crate::presence::if_found;
 
 /// Runs before the first write. It sets aside what a start would overwrite, and lists what a wipe would delete.
 pub fn record(layout: &Layout) -> Result<()> {
-    if exists(&layout.lock_file())? || layout.is_ours() {
+    if layout.is_ours() {
         return Ok(());
     }
     // The installer puts its images into the runtime's folder.
     let is_users = |path: &PathBuf| *path != layout.runtime_dir() && !path.ends_with("lost+found");
     let mut list = Vec::new();
     for folder in layout.wiped_dirs() {
-        let failed = || format!("list {}", folder.display());
-        for entry in if_found(fs::read_dir(&folder)).with_context(failed)?.into_iter().flatten() {
-            let path = entry.with_context(failed)?.path();
-            if is_users(&path) {
-                list.extend(path.strip_prefix(&layout.data_dir)?.as_os_str().as_bytes());
-                list.push(0);
-            }
+        let paths: Vec<_> = entries(&folder)?.into_iter().filter(is_users).collect();
+        if !paths.is_empty() && folder != layout.manifests_dir() {
+            eprintln!(
+                "warning: {} is not empty, and now Balsa's: a wipe will keep only what it holds today",
+                folder.display()
+            );
+        }
+        for path in paths {
+            list.extend(path.strip_prefix(&layout.data_dir)?.as_os_str().as_bytes());
+            list.push(0);
         }
     }
     if !list.is_empty() {
@@ -38,18 +41,29 @@ pub fn record(layout: &Layout) -> Result<()> {
         balsa_base::atomic_file::write(&file, &list, 0o600)
             .with_context(|| format!("write {}", file.display()))?;
     }
-    set_aside(layout, &[layout.kubeconfig(), layout.report_file(), layout.applied_file()])
+    let mut files = vec![layout.kubeconfig(), layout.report_file(), layout.applied_file()];
+    // Balsa's own is empty.
+    if layout.lock_file().metadata().is_ok_and(|lock| lock.len() > 0) {
+        files.push(layout.lock_file());
+    }
+    set_aside(layout, &files)
 }
 
-/// Moves the listed files out of the way of a wipe.
+/// Moves the listed files, and the static pods, out of the way of a wipe.
 pub fn rescue(layout: &Layout) -> Result<()> {
     let file = layout.preexisting_file();
     let list = if_found(fs::read(&file)).with_context(|| format!("read {}", file.display()))?;
-    let Some(list) = list else { return Ok(()) };
+    let list = list.unwrap_or_default();
     let names = list.split(|byte| *byte == 0).filter(|name| !name.is_empty());
-    let paths: Vec<_> = names.map(|name| layout.data_dir.join(OsStr::from_bytes(name))).collect();
+    let mut paths: Vec<_> = names.map(|name| layout.data_dir.join(OsStr::from_bytes(name))).collect();
+    paths.extend(entries(&layout.manifests_dir())?);
     set_aside(layout, &paths)?;
-    fs::remove_file(&file).with_context(|| format!("remove {}", file.display()))
+    if_found(fs::remove_file(&file)).map(drop).with_context(|| format!("remove {}", file.display()))
+}
+
+fn entries(folder: &Path) -> Result<Vec<PathBuf>> {
+    let paths = fs::read_dir(folder).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
+    Ok(if_found(paths).with_context(|| format!("list {}", folder.display()))?.unwrap_or_default())
 }
 
 fn set_aside(layout: &Layout, paths: &[PathBuf]) -> Result<()> {
@@ -64,7 +78,7 @@ fn set_aside(layout: &Layout, paths: &[PathBuf]) -> Result<()> {
         let parent = target.parent().unwrap_or(&folder);
         fs::DirBuilder::new().recursive(true).mode(0o700).create(parent).with_context(failed)?;
         fs::rename(path, &target).with_context(failed)?;
-        eprintln!("{} was there before Balsa, and is kept as {}", path.display(), target.display());
+        eprintln!("{} is not Balsa's, and is kept as {}", path.display(), target.display());
     }
     Ok(())
 }

@@ -72,7 +72,7 @@ impl Process {
     }
 }
 
-fn is_same_file(one: &Path, other: &Path) -> bool {
+pub fn is_same_file(one: &Path, other: &Path) -> bool {
     let id = |path: &Path| path.metadata().ok().map(|found| (found.dev(), found.ino()));
     id(one).is_some_and(|one| Some(one) == id(other))
 }

@@ -12,7 +12,9 @@ says "successfully rolled out.*$WORKLOAD.*scaled by .*replicas: 3 → 2.*/regist
 
 if [ -d data ]; then
   says 'saved and checked' bash -c '. target/up.env && balsa backup'
-  mkdir -p foreign/pki
+  mkdir -p foreign/pki earlier/node
+  touch earlier/balsa.pid
+  refuses "node in $PWD/data would lose its pod network" "$BALSA_BIN_DIR/balsa" down --data-dir earlier --wipe
   refuses 'nothing shows that ./dev up created the cluster in .*/foreign' ./dev down --data-dir foreign --wipe
   (cd foreign && refuses 'port 6443 is in use' ../dev up --data-dir other)
   refuses "used $PWD/foreign/other, and not $PWD/data: name the" env -u BALSA_DATA_DIR ./dev down --wipe
@@ -26,6 +28,13 @@ fi
 [ ! -d data ] || says "^$PWD/data\$" cat target/up.data-dir
 kill $server
 wait $server
+if [ -d data ]; then
+  # The pods run on, and still need their network.
+  refuses 'would lose its pod network' "$BALSA_BIN_DIR/balsa" down --data-dir earlier
+  touch earlier/node/is-down
+  says 'earlier removed' "$BALSA_BIN_DIR/balsa" down --data-dir earlier --wipe
+  says balsa-network nft list tables
+fi
 trap - EXIT
 [ ! -d data ] || says 'pods removed' env -u BALSA_DATA_DIR ./dev down --wipe
 [ ! -d data ] || says 'holds no cluster' ./dev down --wipe

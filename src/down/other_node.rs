@@ -1,0 +1,50 @@
+//! Finds the node of another data directory on this machine. All nodes use the same bridge and rules, so one's teardown would cut off the other's pods.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result};
+
+use crate::layout::Layout;
+use crate::process::{Process, is_same_file};
+
+/// Each pod's shim has this socket among its arguments.
+const RUNTIME_SOCKET: &str = "/node/runtime/containerd/containerd.sock";
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Activity {
+    OnlyPods,
+    Running,
+}
+
+/// Returns the data directory of a node that is more active than this one. So of two nodes, one can always be stopped first.
+pub fn using_the_network(layout: &Layout) -> Result<Option<PathBuf>> {
+    let network = Process::own().file("ns/net");
+    let entries = fs::read_dir("/proc").context("list the processes")?.flatten();
+    let (own, others): (Vec<_>, Vec<_>) = entries
+        .filter(|entry| entry.metadata().is_ok_and(|metadata| metadata.uid() == 0))
+        .filter_map(|entry| Some(Process { pid: entry.file_name().to_str()?.parse().ok()? }))
+        .filter(|process| is_same_file(&process.file("ns/net"), &network))
+        .filter_map(|process| running_node(&process).or_else(|| node_of_shim(&process)))
+        .partition(|(_, data_dir)| is_same_file(data_dir, &layout.data_dir));
+    let own_activity = own.iter().map(|(activity, _)| *activity).max();
+    let busier = others.into_iter().max().filter(|(activity, _)| Some(*activity) > own_activity);
+    Ok(busier.map(|(_, data_dir)| data_dir))
+}
+
+fn running_node(process: &Process) -> Option<(Activity, PathBuf)> {
+    fs::read_dir(process.file("fd")).ok()?.flatten().find_map(|descriptor| {
+        let file = descriptor.path().read_link().ok()?;
+        let layout = Layout { data_dir: file.parent()?.to_owned() };
+        let is_node = file == layout.lock_file() && layout.is_ours() && layout.node_dir().is_dir();
+        is_node.then_some((Activity::Running, layout.data_dir))
+    })
+}
+
+fn node_of_shim(process: &Process) -> Option<(Activity, PathBuf)> {
+    let arguments = process.arguments().ok()?;
+    let socket = arguments.iter().skip_while(|argument| *argument != "-address").nth(1)?;
+    let layout = Layout::under(Path::new(socket.to_str()?.strip_suffix(RUNTIME_SOCKET)?)).ok()?;
+    layout.is_ours().then_some((Activity::OnlyPods, layout.data_dir))
+}
