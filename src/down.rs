@@ -3,7 +3,6 @@
 #![expect(clippy::disallowed_methods, reason = "a command: no server shares its threads")]
 
 mod leave;
-mod other_node;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -17,6 +16,7 @@ use nix::unistd::Pid;
 use crate::layout::Layout;
 use crate::lock::DataDirLock;
 use crate::machine::State;
+use crate::other_node;
 use crate::part::Part;
 use crate::presence::{exists, if_found, read_if_there};
 use crate::process::Process;

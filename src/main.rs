@@ -23,6 +23,7 @@ mod manifests;
 mod manual;
 mod monitoring;
 mod node;
+mod other_node;
 mod part;
 mod preexisting;
 mod presence;

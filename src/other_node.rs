@@ -1,5 +1,7 @@
 //! Finds the node of another data directory on this machine. All nodes use the same bridge and rules, so one's teardown would cut off the other's pods.
 
+#![expect(clippy::disallowed_methods, reason = "runs while no component does")]
+
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
