@@ -3,6 +3,8 @@
 
 SIMULATED_NODES=3
 DEFAULT_DATA_DIR=/var/lib/balsa
+# The file that up.env names is for the other subcommands.
+[ "${BALSA_CONFIG:-}" != "$CARGO_TARGET_DIR/up.yaml" ] || unset BALSA_CONFIG
 CONFIG_FILE=${BALSA_CONFIG:-/etc/balsa/config.yaml}
 # Names the data directory of the last cluster that came up.
 LAST_DATA_DIR=$CARGO_TARGET_DIR/up.data-dir
