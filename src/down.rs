@@ -94,6 +94,7 @@ fn needs_teardown(layout: &Layout) -> Result<bool> {
         "nothing was done, because the node in {other} would lose its pod network: \
          first run balsa down --data-dir {other}, then this command, and then start that node again"
     );
+    println!("this node is down already");
     Ok(false)
 }
 

@@ -1,4 +1,5 @@
-//! Finds the node of another data directory on this machine. All nodes use the same bridge and rules, so one's teardown would cut off the other's pods.
+//! Finds the node of another data directory on this machine.
+//! All nodes use the same bridge and rules, so two would mix their pods' traffic, and one's teardown would cut off the other.
 
 #![expect(clippy::disallowed_methods, reason = "runs while no component does")]
 
@@ -16,23 +17,36 @@ const RUNTIME_SOCKET: &str = "/node/runtime/containerd/containerd.sock";
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Activity {
-    OnlyPods,
+    HasPods,
     Running,
 }
 
 /// Returns the data directory of a node that is more active than this one. So of two nodes, one can always be stopped first.
 pub fn using_the_network(layout: &Layout) -> Result<Option<PathBuf>> {
-    let network = Process::own().file("ns/net");
-    let entries = fs::read_dir("/proc").context("list the processes")?.flatten();
-    let (own, others): (Vec<_>, Vec<_>) = entries
-        .filter(|entry| entry.metadata().is_ok_and(|metadata| metadata.uid() == 0))
-        .filter_map(|entry| Some(Process { pid: entry.file_name().to_str()?.parse().ok()? }))
-        .filter(|process| is_same_file(&process.file("ns/net"), &network))
-        .filter_map(|process| running_node(&process).or_else(|| node_of_shim(&process)))
-        .partition(|(_, data_dir)| is_same_file(data_dir, &layout.data_dir));
+    let (own, others): (Vec<_>, Vec<_>) =
+        active_nodes()?.partition(|(_, data_dir)| is_same_file(data_dir, &layout.data_dir));
     let own_activity = own.iter().map(|(activity, _)| *activity).max();
     let busier = others.into_iter().max().filter(|(activity, _)| Some(*activity) > own_activity);
     Ok(busier.map(|(_, data_dir)| data_dir))
+}
+
+/// Returns the data directory of another node whose pods run, unless this one's run too: it must be able to restart.
+pub fn with_pods(layout: &Layout) -> Result<Option<PathBuf>> {
+    let (own, mut others): (Vec<_>, Vec<_>) = active_nodes()?
+        .filter_map(|(activity, data_dir)| (activity == Activity::HasPods).then_some(data_dir))
+        .partition(|data_dir| is_same_file(data_dir, &layout.data_dir));
+    Ok(others.pop().filter(|_| own.is_empty()))
+}
+
+/// Yields a data directory once for each of its processes in this network namespace.
+fn active_nodes() -> Result<impl Iterator<Item = (Activity, PathBuf)>> {
+    let network = Process::own().file("ns/net");
+    let entries = fs::read_dir("/proc").context("list the processes")?.flatten();
+    Ok(entries
+        .filter(|entry| entry.metadata().is_ok_and(|metadata| metadata.uid() == 0))
+        .filter_map(|entry| Some(Process { pid: entry.file_name().to_str()?.parse().ok()? }))
+        .filter(move |process| is_same_file(&process.file("ns/net"), &network))
+        .filter_map(|process| node_of_shim(&process).or_else(|| running_node(&process))))
 }
 
 fn running_node(process: &Process) -> Option<(Activity, PathBuf)> {
@@ -48,5 +62,5 @@ fn node_of_shim(process: &Process) -> Option<(Activity, PathBuf)> {
     let arguments = process.arguments().ok()?;
     let socket = arguments.iter().skip_while(|argument| *argument != "-address").nth(1)?;
     let layout = Layout::under(Path::new(socket.to_str()?.strip_suffix(RUNTIME_SOCKET)?)).ok()?;
-    layout.is_ours().then_some((Activity::OnlyPods, layout.data_dir))
+    layout.is_ours().then_some((Activity::HasPods, layout.data_dir))
 }

@@ -31,6 +31,7 @@ wait $server
 if [ -d data ]; then
   # The pods run on, and still need their network.
   refuses 'would lose its pod network' "$BALSA_BIN_DIR/balsa" down --data-dir earlier
+  refuses "stop them with balsa down --data-dir $PWD/data" "$BALSA_BIN_DIR/balsa" up --data-dir second
   touch earlier/node/is-down
   says 'earlier removed' "$BALSA_BIN_DIR/balsa" down --data-dir earlier --wipe
   says balsa-network nft list tables

@@ -1,4 +1,4 @@
-//! Before a node's first start, looks for the remains of other clusters. They are named and never removed.
+//! Looks for the remains of other clusters. They are named and never removed.
 
 use std::path::Path;
 
@@ -23,6 +23,14 @@ const RULES: [(&str, &str, &str); 3] = [
 ];
 
 pub fn check(settings: &Settings, findings: &mut Findings) {
+    match crate::other_node::with_pods(&settings.layout) {
+        Ok(None) => {}
+        Ok(Some(other)) => findings.fatal(format!(
+            "the pods of another node use this machine's pod network: stop them with balsa down --data-dir {}",
+            other.display()
+        )),
+        Err(error) => findings.warning(format!("cannot look for the pods of another node: {error:#}")),
+    }
     if has_run(settings) {
         return;
     }
