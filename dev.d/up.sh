@@ -6,7 +6,7 @@ DEFAULT_DATA_DIR=/var/lib/balsa
 # The file that up.env names is for the other subcommands.
 [ "${BALSA_CONFIG:-}" != "$CARGO_TARGET_DIR/up.yaml" ] || unset BALSA_CONFIG
 CONFIG_FILE=${BALSA_CONFIG:-/etc/balsa/config.yaml}
-# Names the data directory of the last cluster that came up.
+# Names the data directory of the last cluster that started.
 LAST_DATA_DIR=$CARGO_TARGET_DIR/up.data-dir
 # Names that of the last ./dev up, which may have failed. It is empty after simulated nodes.
 LAST_ATTEMPT=$CARGO_TARGET_DIR/up.attempt
@@ -110,13 +110,17 @@ follow_cluster() {
   flag() { sed -n "s/^--$1=//p" <<<"$flags" | tail -n 1; }
   while IFS= read -r line; do
     printf '%s\n' "$line"
+    # The first line after the checks. From here on there is something to stop and to wipe.
+    if [[ $line == 'balsa '*', data in '* ]]; then
+      [ -z "$marker" ] || : >"$marker"
+      printf '%s\n' "$DATA_DIR" >"$LAST_DATA_DIR"
+    fi
     [[ -z $flags && $line == '  export KUBECONFIG='* ]] || continue
     flags=$("$BALSA_BIN_DIR/balsa" up --data-dir "$DATA_DIR" "$@" --print-flags apiserver)
     print_examples "another root shell" "$(request_to_workload "$(flag advertise-address)")" \
       "KUBECONFIG=${line#*=}" "ETCDCTL_ENDPOINTS=$(flag etcd-servers)" "ETCDCTL_CACERT=$(flag etcd-cafile)" \
       "ETCDCTL_CERT=$(flag etcd-certfile)" "ETCDCTL_KEY=$(flag etcd-keyfile)"
-    [ -z "$marker" ] || touch "$marker"
-    remember_data_dir
+    export_data_dir
     echo "Ctrl-C stops the control plane, and ./dev down also the containers."
   done
 }
@@ -130,10 +134,9 @@ request_to_workload() {
   esac
 }
 
-# For ./dev down, and for subcommands such as `balsa backup`.
-remember_data_dir() {
+# For subcommands such as `balsa backup`.
+export_data_dir() {
   local config=$CARGO_TARGET_DIR/up.yaml
-  printf '%s\n' "$DATA_DIR" >"$LAST_DATA_DIR"
   printf 'data-dir: |-\n  %s\n' "$DATA_DIR" >"$config"
   if [ "$DATA_DIR" != "$DEFAULT_DATA_DIR" ] || grep -qs '^data-dir' "$CONFIG_FILE"; then
     printf 'export BALSA_CONFIG=%q\n' "$config" >>"$CARGO_TARGET_DIR/up.env"
@@ -200,7 +203,7 @@ down() {
   exec "${command[@]}"
 }
 
-# The user may mean the last ./dev up, and not the last cluster that came up.
+# The user may mean the last ./dev up, and not the last cluster that started.
 compare_with_last_attempt() {
   local attempt
   attempt=$(<"$LAST_ATTEMPT")
