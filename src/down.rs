@@ -306,7 +306,13 @@ mod tests {
         };
         let theirs =
             ["kubeconfig", "lock", "manifests/web.yaml", "node/src/app.js", "pki/ca.key", "store/index.js"];
-        let ours = ["balsa.pid", "kubeconfig", "node/pods/secret", "pki/admin.key"];
+        let ours = [
+            "balsa.pid",
+            "kubeconfig",
+            "node/pods/secret",
+            "node/runtime/images/balsa-images-dev.tar",
+            "pki/admin.key",
+        ];
         for name in theirs {
             write(name, "theirs");
         }
@@ -317,7 +323,10 @@ mod tests {
             }
         }
         assert!(layout.manifests_dir().join("web.yaml").exists(), "a static pod must still start");
-        write("manifests/later.yaml", "theirs");
+        let later = ["manifests/later.yaml", "node/runtime/images/busybox.tar"];
+        for name in later {
+            write(name, "theirs");
+        }
 
         wipe(&layout).unwrap();
 
@@ -325,10 +334,12 @@ mod tests {
             let folders = fs::read_dir(folder.path()).unwrap().flatten();
             folders.filter_map(|aside| fs::read_to_string(aside.path().join(name)).ok()).collect()
         };
-        for name in theirs.into_iter().chain(["manifests/later.yaml"]) {
+        for name in theirs.into_iter().chain(later) {
             assert_eq!(kept(name), ["theirs"], "{name}");
         }
-        assert!(kept("node/pods/secret").is_empty() && kept("pki/admin.key").is_empty());
+        for name in ours {
+            assert!(!kept(name).contains(&"ours".to_owned()), "{name}");
+        }
     }
 
     #[test]

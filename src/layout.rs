@@ -137,6 +137,15 @@ impl Layout {
         self.node_dir().join("runtime")
     }
 
+    /// The node imports the archives in this folder when it starts.
+    pub fn images_dir(&self) -> PathBuf {
+        self.runtime_dir().join("images")
+    }
+
+    pub fn containerd_socket(&self) -> PathBuf {
+        self.runtime_dir().join("containerd/containerd.sock")
+    }
+
     pub fn programs_dir(&self) -> PathBuf {
         self.data_dir.join("programs")
     }

@@ -12,9 +12,6 @@ use anyhow::{Context, Result};
 use crate::layout::Layout;
 use crate::process::{Process, is_same_file};
 
-/// Each pod's shim has this socket among its arguments.
-const RUNTIME_SOCKET: &str = "/node/runtime/containerd/containerd.sock";
-
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Activity {
     HasPods,
@@ -58,9 +55,11 @@ fn running_node(process: &Process) -> Option<(Activity, PathBuf)> {
     })
 }
 
+/// Each pod's shim has containerd's socket among its arguments.
 fn node_of_shim(process: &Process) -> Option<(Activity, PathBuf)> {
     let arguments = process.arguments().ok()?;
     let socket = arguments.iter().skip_while(|argument| *argument != "-address").nth(1)?;
-    let layout = Layout::under(Path::new(socket.to_str()?.strip_suffix(RUNTIME_SOCKET)?)).ok()?;
+    let mut candidates = Path::new(socket).ancestors().map(|folder| Layout { data_dir: folder.to_owned() });
+    let layout = candidates.find(|layout| layout.containerd_socket() == Path::new(socket))?;
     layout.is_ours().then_some((Activity::HasPods, layout.data_dir))
 }

@@ -20,7 +20,7 @@ pub fn record(layout: &Layout) -> Result<()> {
     if layout.is_ours() {
         return Ok(());
     }
-    // The installer puts its images into the runtime's folder.
+    // Image archives are the only input in the runtime's folder, and `rescue` looks for them itself.
     let is_users = |path: &PathBuf| *path != layout.runtime_dir() && !path.ends_with("lost+found");
     let mut list = Vec::new();
     for folder in layout.wiped_dirs() {
@@ -49,7 +49,7 @@ pub fn record(layout: &Layout) -> Result<()> {
     set_aside(layout, &files)
 }
 
-/// Moves the listed files, and the static pods, out of the way of a wipe.
+/// Moves the listed files, the static pods and the image archives out of the way of a wipe.
 pub fn rescue(layout: &Layout) -> Result<()> {
     let file = layout.preexisting_file();
     let list = if_found(fs::read(&file)).with_context(|| format!("read {}", file.display()))?;
@@ -57,8 +57,14 @@ pub fn rescue(layout: &Layout) -> Result<()> {
     let names = list.split(|byte| *byte == 0).filter(|name| !name.is_empty());
     let mut paths: Vec<_> = names.map(|name| layout.data_dir.join(OsStr::from_bytes(name))).collect();
     paths.extend(entries(&layout.manifests_dir())?);
+    paths.extend(entries(&layout.images_dir())?.into_iter().filter(|path| !is_own_archive(path)));
     set_aside(layout, &paths)?;
     if_found(fs::remove_file(&file)).map(drop).with_context(|| format!("remove {}", file.display()))
+}
+
+/// The installer and `./dev up` provide these.
+fn is_own_archive(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| name.as_bytes().starts_with(b"balsa-images-"))
 }
 
 fn entries(folder: &Path) -> Result<Vec<PathBuf>> {

@@ -8,7 +8,7 @@
 )]
 
 use std::io::{self, ErrorKind};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context, Result};
 
@@ -46,22 +46,18 @@ pub fn create(settings: &Settings) {
     let is_external = settings.runtime_socket().is_some()
         || settings.args.overrides(Part::NodeAgent, "container-runtime-endpoint");
     let change = if has_docker || is_external { unlink } else { link };
-    if let Err(error) = change(Path::new(CRI_SOCKET), &socket(layout)) {
+    if let Err(error) = change(Path::new(CRI_SOCKET), &layout.containerd_socket()) {
         tracing::info!(%error, "{CRI_SOCKET} is left as it is");
     }
 }
 
 pub fn remove(layout: &Layout) -> Result<()> {
     if layout.data_dir == Path::new(DEFAULT_DATA_DIR) {
-        for (place, target) in [(KUBELET_DIR, layout.node_dir()), (CRI_SOCKET, socket(layout))] {
+        for (place, target) in [(KUBELET_DIR, layout.node_dir()), (CRI_SOCKET, layout.containerd_socket())] {
             unlink(Path::new(place), &target).with_context(|| format!("remove the link {place}"))?;
         }
     }
     Ok(())
-}
-
-fn socket(layout: &Layout) -> PathBuf {
-    layout.runtime_dir().join("containerd/containerd.sock")
 }
 
 fn private_folder(path: &Path) -> io::Result<()> {

@@ -153,7 +153,7 @@ pub fn make_busybox_image(images: &Path) -> Result<()> {
     let status = Command::new(binary("balsa")?)
         .args(["image-tar", "--program", "/bin/busybox"])
         .args(["--name", "balsa.local/busybox:latest", "--name", "balsa.local/busybox:1", "--output"])
-        .arg(images.join("busybox.tar"))
+        .arg(images.join("balsa-images-lab.tar"))
         .status()
         .context("build the busybox image")?;
     anyhow::ensure!(status.success(), "balsa image-tar: {status}");
