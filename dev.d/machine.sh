@@ -16,7 +16,7 @@ check_machine() {
   [[ $(uname -m) == @(x86_64|aarch64) ]] || die "Balsa runs only on amd64 and arm64, and this machine is $(uname -m)"
   place=$(existing_part_of_target_dir)
   [ -w "$place" ] || die "cannot write to $place: set CARGO_TARGET_DIR to a directory that you own"
-  memory_gib=$(awk '/^(Mem|Swap)Total:/ { kib += $2 } END { printf "%.0f", kib / 1048576 }' /proc/meminfo)
+  memory_gib=$(usable_memory_gib)
   if ((memory_gib < PARALLEL_BUILD_MEMORY_GIB)) && [ -z "${CARGO_BUILD_JOBS:-}" ]; then
     say "with less than $PARALLEL_BUILD_MEMORY_GIB GiB of memory and swap, builds use one core"
     export CARGO_BUILD_JOBS=1
@@ -24,7 +24,17 @@ check_machine() {
   if [ -n "$GIVEN_BIN_DIR" ] || [ -x "$BIN/balsa" ]; then return; fi
   # An interrupted build has taken a part of the space already.
   [ -d "$BIN" ] || check_disk "$BUILD_DISK_GIB"
-  ((memory_gib >= BUILD_MEMORY_GIB)) || die "the build needs $BUILD_MEMORY_GIB GiB of memory, and this machine has $memory_gib: add swap space"
+  ((memory_gib >= BUILD_MEMORY_GIB)) || die "the build needs $BUILD_MEMORY_GIB GiB of memory, and this machine has $memory_gib: add swap space, or raise the container's limit"
+}
+
+# Memory and swap. A container sees its own limit at the root of its cgroups.
+usable_memory_gib() {
+  local limit
+  limit=$(grep -shx '[0-9]*' /sys/fs/cgroup/memory.max /sys/fs/cgroup/memory/memory.limit_in_bytes) || true
+  awk -v limit="$limit" '
+    /^MemTotal:/ { kib += (limit && limit / 1024 < $2) ? limit / 1024 : $2 }
+    /^SwapTotal:/ { kib += $2 }
+    END { printf "%.0f", kib / 1048576 }' /proc/meminfo
 }
 
 # check_disk GIB

@@ -12,6 +12,7 @@ LAST_DATA_DIR=$CARGO_TARGET_DIR/up.data-dir
 LAST_ATTEMPT=$CARGO_TARGET_DIR/up.attempt
 # In a data directory, it proves that ./dev up created the cluster. A wipe removes it with its folder.
 MARKER=node/runtime/created-by-dev-up
+FLAGS_THAT_CHANGE_PORTS='--[a-z-]*(port|node-ip|arg|config|only|etcd|store|print|no-start|take-over|preflight)'
 
 up() {
   local obstacle
@@ -26,7 +27,7 @@ up() {
   if [ -n "$obstacle" ]; then
     [ $# = 0 ] || die "$obstacle, so the nodes would be simulated, and flags of balsa up have no effect: leave out $*"
     say "$obstacle, so the nodes will be simulated: pods become Ready, but nothing runs in them"
-  elif [ ${#OTHER_FLAGS[@]} = 0 ]; then
+  elif [[ ! ${OTHER_FLAGS[*]} =~ $FLAGS_THAT_CHANGE_PORTS ]]; then
     check_ports
   fi
   if [ -z "$GIVEN_BIN_DIR" ]; then
@@ -86,7 +87,7 @@ check_ports() {
 }
 
 up_with_containers() {
-  local image=$DATA_DIR/node/runtime/images/busybox.tar marker=""
+  local image=$DATA_DIR/node/runtime/images/balsa-images-dev.tar marker=""
   [ -e "$DATA_DIR/pki" ] || [ -e "$DATA_DIR/store" ] || marker=$DATA_DIR/$MARKER
   if [ ! -e "$image" ]; then
     mkdir -p "${image%/*}"
@@ -118,7 +119,7 @@ follow_cluster() {
     [[ -z $flags && $line == '  export KUBECONFIG='* ]] || continue
     flags=$("$BALSA_BIN_DIR/balsa" up --data-dir "$DATA_DIR" "$@" --print-flags apiserver)
     print_examples "another root shell" "$(request_to_workload "$(flag advertise-address)")" \
-      "KUBECONFIG=${line#*=}" "ETCDCTL_ENDPOINTS=$(flag etcd-servers)" "ETCDCTL_CACERT=$(flag etcd-cafile)" \
+      "KUBECONFIG=$DATA_DIR/kubeconfig" "ETCDCTL_ENDPOINTS=$(flag etcd-servers)" "ETCDCTL_CACERT=$(flag etcd-cafile)" \
       "ETCDCTL_CERT=$(flag etcd-certfile)" "ETCDCTL_KEY=$(flag etcd-keyfile)"
     export_data_dir
     echo "Ctrl-C stops the control plane, and ./dev down also the containers."

@@ -18,7 +18,7 @@ if [ -d data ]; then
   refuses 'nothing shows that ./dev up created the cluster in .*/foreign' ./dev down --data-dir foreign --wipe
   (cd foreign && refuses 'port 6443 is in use' ../dev up --data-dir other)
   refuses "used $PWD/foreign/other, and not $PWD/data: name the" env -u BALSA_DATA_DIR ./dev down --wipe
-  refuses 'port 6443 is in use' ./dev up
+  refuses 'port 6443 is in use, and ss' ./dev up --node-name other
   refuses 'the tests need namespaces' setpriv --bounding-set=-sys_admin ./dev test
   refuses 'namespaces cannot be created here.*leave out --node-name' setpriv --bounding-set=-sys_admin ./dev up --node-name other
 else

@@ -147,6 +147,11 @@ async fn create_first_objects(api: &Client, cluster: &ClusterSettings, ready: on
     }
 }
 
+fn shell_word(text: &str) -> String {
+    let is_plain = text.chars().all(|character| character.is_alphanumeric() || "/._-".contains(character));
+    if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
+}
+
 fn announce(settings: &Settings, started: Instant) {
     crate::systemd::ready();
     let (seconds, identity) = (started.elapsed().as_secs_f64(), &settings.state.identity);
@@ -154,7 +159,7 @@ fn announce(settings: &Settings, started: Instant) {
         println!("this process is up after {seconds:.2} s");
     } else if identity.role.is_control_plane() {
         println!("the cluster is up after {seconds:.2} s; use it with");
-        println!("  export KUBECONFIG={}", settings.layout.kubeconfig().display());
+        println!("  export KUBECONFIG={}", shell_word(&settings.layout.kubeconfig().to_string_lossy()));
     } else {
         println!("the {} {} is up after {seconds:.2} s", identity.role, identity.name);
     }
