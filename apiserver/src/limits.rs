@@ -270,6 +270,10 @@ pub const WEBSOCKET_CONTROL_BYTES: usize = 125;
 pub(crate) const WEBSOCKET_MESSAGE_BYTES: usize = 4096;
 /// Between two looks at the identity lease, the storage versions and the ConfigMap of token tracking.
 pub const RECORDS_INTERVAL: Duration = Duration::from_secs(60);
+/// Between two searches for node ports and cluster IPs without a Service.
+pub(crate) const CLAIM_REPAIR_INTERVAL: Duration = Duration::from_secs(60);
+/// kube-apiserver creates an IPAddress before its Service, at most one request timeout earlier.
+pub(crate) const CLAIM_GRACE: Duration = Duration::from_secs(60);
 /// The identity lease of a server lasts this long; stock value.
 pub const IDENTITY_LEASE_SECONDS: i64 = 3600;
 /// It is renewed at this age, which leaves fifty attempts and keeps an idle store quiet.

@@ -14,6 +14,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
+use tracing::Instrument;
 
 use crate::admission::{FollowedMutations, FollowedPolicies, Quotas, Webhooks};
 use crate::aggregation::Aggregator;
@@ -153,11 +154,18 @@ async fn run_server(
     for backend in audit_backends {
         tasks.spawn_boxed(backend.run(cache_shutdown.clone()));
     }
-    for (cache, store) in cache.each().cloned().zip(store.each().cloned()) {
+    let names =
+        std::iter::once("main".to_owned()).chain(overrides.iter().map(|other| other.prefixes.join(",")));
+    for ((cache, store), name) in cache.each().cloned().zip(store.each().cloned()).zip(names) {
+        let span = tracing::warn_span!("store", store = name);
         tasks.spawn_boxed(store.clone().watch_over(cache_shutdown.clone()));
-        tasks.spawn_boxed(Reflector::new(cache, store.clone()).run(cache_shutdown.clone()));
+        tasks.spawn_boxed(
+            Reflector::new(cache, store.clone()).run(cache_shutdown.clone()).instrument(span.clone()),
+        );
         if !timing.etcd_compaction_interval.is_zero() {
-            tasks.spawn_boxed(Compactor::new(store).run(timing.etcd_compaction_interval, shutdown.clone()));
+            tasks.spawn_boxed(
+                Compactor::new(store).run(timing.etcd_compaction_interval, shutdown.clone()).instrument(span),
+            );
         }
     }
     tasks.spawn_boxed(api.authenticator.clone().follow(files.authn, shutdown.clone()));

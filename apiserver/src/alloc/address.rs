@@ -15,6 +15,9 @@ use super::{Allocator, Refusal, families, has_addresses, ranges};
 use crate::cache::encode;
 use crate::storage::Claims;
 
+pub(super) const MANAGER_LABEL: &str = "ipaddress.kubernetes.io/managed-by";
+pub(super) const MANAGER: &str = "ipallocator.k8s.io";
+
 /// The addresses that a service holds claims on.
 pub(super) fn held(service: &Value) -> Vec<String> {
     let listed = items(service, "/spec/clusterIPs").iter().filter_map(Value::as_str);
@@ -140,7 +143,7 @@ fn claim(service: &Value, address: &str) -> Bytes {
             "uid": uuid::Uuid::new_v4().to_string(),
             "labels": {
                 "ipaddress.kubernetes.io/ip-family": family,
-                "ipaddress.kubernetes.io/managed-by": "ipallocator.k8s.io",
+                MANAGER_LABEL: MANAGER,
             },
         },
         "spec": {

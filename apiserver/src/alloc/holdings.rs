@@ -4,6 +4,7 @@
 
 use std::collections::HashMap;
 
+use serde_json::Value;
 use smol_str::SmolStr;
 
 use super::{address, node_port};
@@ -15,6 +16,11 @@ use crate::cache::track::{Change, Tracker};
 pub(super) enum Held {
     Address(SmolStr),
     Port(u16),
+}
+
+pub(super) fn held_by(service: &Value) -> Vec<Held> {
+    let addresses = address::held(service).into_iter().map(|address| Held::Address(address.into()));
+    addresses.chain(node_port::held(service).into_iter().map(Held::Port)).collect()
 }
 
 pub(super) struct Holdings {
@@ -38,10 +44,7 @@ impl Holdings {
             let released = match change {
                 Change::Removed { namespace, name } => self.by_service.remove(&object_key(&namespace, &name)),
                 Change::Put(object) => {
-                    let service = object.value();
-                    let addresses = address::held(&service).into_iter().map(|it| Held::Address(it.into()));
-                    let all: Vec<_> =
-                        addresses.chain(node_port::held(&service).into_iter().map(Held::Port)).collect();
+                    let all = held_by(&object.value());
                     all.iter().for_each(|held| *self.holders.entry(held.clone()).or_default() += 1);
                     self.by_service.insert(object.key(), all)
                 }

@@ -11,6 +11,7 @@ mod holdings;
 mod node_port;
 mod pool;
 mod ranges;
+mod repair;
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -121,7 +122,11 @@ impl Allocator {
     }
 
     fn port_key(&self, port: u16) -> String {
-        format!("{}balsa/nodeports/{port}", self.config.prefix)
+        format!("{}{port}", self.ports_prefix())
+    }
+
+    fn ports_prefix(&self) -> String {
+        format!("{}balsa/nodeports/", self.config.prefix)
     }
 
     fn holdings(&self) -> MutexGuard<'_, Holdings> {

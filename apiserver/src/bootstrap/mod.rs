@@ -73,6 +73,7 @@ pub async fn keep(api: &Api, facts: &Facts, shutdown: &CancellationToken) {
         api_services::keep(api, shutdown),
         shutdown.run_until_cancelled(token_tracking::label_used_secrets(api)),
         shutdown.run_until_cancelled(keep_records(api, facts)),
+        shutdown.run_until_cancelled(api.allocator.keep_repaired(&api.store)),
     );
 }
 

@@ -6,9 +6,25 @@ use crate::body::{self, Answer};
 use crate::pipeline::Api;
 use crate::query::Query;
 
+/// The main store, then those of `--etcd-servers-overrides`, which takes two resources.
+const STORE_CHECKS: [[&str; 2]; 3] = [
+    ["etcd", "etcd-readiness"],
+    ["etcd-override-0", "etcd-override-readiness-0"],
+    ["etcd-override-1", "etcd-override-readiness-1"],
+];
+
 struct Check {
     name: &'static str,
     passes: bool,
+}
+
+impl Check {
+    /// Excluding a check of the main store excludes that of the others too.
+    fn is_excluded(&self, excluded: &[&str]) -> bool {
+        let column = STORE_CHECKS.iter().find_map(|names| names.iter().position(|name| *name == self.name));
+        excluded.contains(&self.name)
+            || column.is_some_and(|column| excluded.contains(&STORE_CHECKS[0][column]))
+    }
 }
 
 /// None if the path is not about health.
@@ -50,17 +66,20 @@ fn live_checks() -> Vec<Check> {
 async fn ready_checks(api: &Api) -> Vec<Check> {
     let (store, timing) = (api.store.clone(), api.timing);
     let ask = async move {
-        let (etcd, ready) = tokio::join!(
-            store.check_health_within(timing.etcd_healthcheck_timeout),
-            store.check_health_within(timing.etcd_readycheck_timeout)
-        );
-        (etcd.is_ok(), ready.is_ok())
+        let timeouts = [timing.etcd_healthcheck_timeout, timing.etcd_readycheck_timeout];
+        let calls: Vec<_> =
+            store.each().flat_map(|one| timeouts.map(|timeout| one.answers_within(timeout))).collect();
+        futures::future::join_all(calls).await
     };
     // Probes need no credentials and take no seat, so a flood of them must not reach the store.
-    let (etcd, ready) = api.flow.capacity().store_health.run(ask).await;
-    let mut checks = vec![
-        Check { name: "etcd", passes: etcd },
-        Check { name: "etcd-readiness", passes: ready },
+    let answers = api.flow.capacity().store_health.run(ask).await;
+    let mut checks: Vec<_> = STORE_CHECKS
+        .into_iter()
+        .flatten()
+        .zip(answers)
+        .map(|(name, passes)| Check { name, passes })
+        .collect();
+    checks.extend([
         Check { name: "informer-sync", passes: api.cache.each().all(|cache| cache.is_filled()) },
         // An object that cannot be read makes lists of its kind fail; the log names it.
         Check {
@@ -68,7 +87,7 @@ async fn ready_checks(api: &Api) -> Vec<Check> {
             passes: api.cache.each().all(|cache| cache.unreadable().is_none()),
         },
         Check { name: "poststarthook/rbac/bootstrap-roles", passes: api.is_bootstrapped() },
-    ];
+    ]);
     let plugins = api.store.check_plugins().await;
     checks.extend(plugins.map(|found| Check { name: "kms-providers", passes: found.is_ok() }));
     checks
@@ -90,7 +109,7 @@ fn all(group: &str, checks: Vec<Check>, query: &Query) -> Answer {
     let mut text = String::new();
     let mut passes = true;
     for check in checks {
-        if excluded.contains(&check.name) {
+        if check.is_excluded(&excluded) {
             text.push_str(&format!("[+]{} excluded: ok\n", check.name));
         } else if check.passes {
             text.push_str(&format!("[+]{} ok\n", check.name));

@@ -31,8 +31,8 @@ pub(crate) struct Capacity {
     pub large_work: Offload,
     /// Only nodes use these. Flow control would refuse most of their watches, and the retries would keep the server from recovering.
     pub opening_watches: Slots,
-    /// Whether the store answers within the timeouts of the checks `etcd` and `etcd-readiness`.
-    pub store_health: SingleFlight<(bool, bool)>,
+    /// Whether each store answers within the timeouts of the checks `etcd` and `etcd-readiness`.
+    pub store_health: SingleFlight<Vec<bool>>,
 }
 
 impl Default for Capacity {

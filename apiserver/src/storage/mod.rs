@@ -185,6 +185,11 @@ impl Store {
         answer.await.map_err(|_| StoreError::Timeout)?.map(drop)
     }
 
+    /// Asks this store alone, and none of its overrides.
+    pub(crate) async fn answers_within(&self, timeout: Duration) -> bool {
+        matches!(tokio::time::timeout(timeout, self.current_revision()).await, Ok(Ok(_)))
+    }
+
     /// Returns when other keys decrypt values than before.
     pub async fn keys_changed(&self) {
         if let Some(relayed) = &self.relayed_keys {

@@ -64,7 +64,13 @@ async fn every_verb_uses_the_revisions_of_the_other_store() {
 
     assert_eq!(admin.get("/readyz").await.code, 200);
     drop(second);
-    admin.until_code("/readyz", 500).await;
+    admin.until_code("/readyz/etcd-override-0", 500).await;
+    let checks = admin.until_code("/readyz", 500).await.text();
+    assert!(
+        checks.contains("[+]etcd ok") && checks.contains("[-]etcd-override-readiness-0 failed"),
+        "{checks}"
+    );
+    assert_eq!(admin.get("/readyz?exclude=etcd&exclude=etcd-readiness").await.code, 200);
     advance(&main, 1).await;
 }
 

@@ -1,5 +1,6 @@
 //! Stores that were written by others, or are not what they were: a stock kube-apiserver's, damaged, restored.
 
+mod abandoned;
 mod encrypted;
 
 use std::sync::{Arc, Mutex};
