@@ -128,14 +128,13 @@ impl FormatEvent<Registry, SpanFields> for EtcdLine {
         let level = event.metadata().level().as_str().to_lowercase();
         let caller = event.metadata().target();
         let mut fields = Fields::of_spans(context);
+        event.record(&mut fields);
         if self.0 == LogFormat::Json {
             fields.0.insert("level".to_owned(), level.into());
             fields.0.insert("ts".to_owned(), time.into());
             fields.0.insert("caller".to_owned(), caller.into());
-            event.record(&mut fields);
             return writeln!(out, "{}", Value::Object(fields.0));
         }
-        event.record(&mut fields);
         let message = fields.0.remove("msg").unwrap_or_default();
         write!(out, "{time}\t{level}\t{caller}\t{}", message.as_str().unwrap_or_default())?;
         let fields: Vec<String> =
@@ -207,6 +206,10 @@ impl<S: Sink> Visit for Fields<S> {
         self.insert(field, text);
     }
 
+    fn record_error(&mut self, field: &Field, value: &(dyn std::error::Error + 'static)) {
+        self.insert(field, balsa_base::causes::with_causes(value));
+    }
+
     fn record_str(&mut self, field: &Field, value: &str) {
         self.insert(field, value);
     }
@@ -256,7 +259,8 @@ mod tests {
         let request = tracing::error_span!("request", audit_id = "a-1", verb = "post");
         request.record("verb", "get");
         let _entered = request.enter();
-        tracing::error!(code = 500, "failed");
+        let error = anyhow::anyhow!("no space").context("write");
+        tracing::error!(code = 500, level = 2, error = &*error as &dyn std::error::Error, "failed");
         let bytes = page.0.lock().expect("no writer panics").clone();
         String::from_utf8(bytes).expect("log lines are text")
     }
@@ -266,6 +270,7 @@ mod tests {
         let json: Value = serde_json::from_str(&logged(LogFormat::Json)).expect("one JSON object a line");
         assert_eq!((&json["audit_id"], &json["verb"]), (&"a-1".into(), &"get".into()), "{json}");
         assert_eq!((&json["msg"], &json["code"]), (&"failed".into(), &500.into()), "{json}");
+        assert_eq!((&json["level"], &json["error"]), (&"error".into(), &"write: no space".into()), "{json}");
         let console = logged(LogFormat::Console);
         assert!(console.contains("failed") && console.contains(r#""audit_id": "a-1""#), "{console}");
     }

@@ -46,7 +46,7 @@ pub fn describe(core: &mut Core, attributes: &MemberAttributes) -> Result<Reply,
 
 /// The leader has begun to use what `level` brought.
 pub fn raise_level(core: &mut Core, level: u32) {
-    tracing::info!(level, "the cluster has a new level: all of its members know it");
+    tracing::info!(cluster_version = level, "the cluster has a new level: all of its members know it");
     let mut members = core.writer.members().clone();
     members.raise_level(level);
     core.writer.batch().put(Column::Meta, load::LEVEL_IN_FORCE, codec::i64_value(i64::from(level)));
