@@ -97,6 +97,7 @@ fn builder(streams: u32) -> auto::Builder<TokioExecutor> {
         .http2()
         .timer(TokioTimer::new())
         .max_concurrent_streams(streams)
+        .max_pending_accept_reset_streams(balsa_base::http_server::MAX_CANCELLED_STREAMS)
         .initial_stream_window_size(256 * 1024)
         .initial_connection_window_size(4 * 1024 * 1024)
         .keep_alive_interval(std::time::Duration::from_secs(30));

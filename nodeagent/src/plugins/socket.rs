@@ -55,6 +55,7 @@ pub async fn take_over(folder: &Path, name: &str) -> io::Result<UnixListener> {
 pub async fn serve(listener: UnixListener, routes: Routes) {
     let (accepted, incoming) = mpsc::channel(1);
     let server = tonic::transport::Server::builder()
+        .http2_max_pending_accept_reset_streams(Some(balsa_base::http_server::MAX_CANCELLED_STREAMS))
         .add_routes(routes)
         .serve_with_incoming(ReceiverStream::new(incoming));
     tokio::select! {

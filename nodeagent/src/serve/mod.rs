@@ -147,6 +147,7 @@ async fn serve(
     });
     let mut builder = auto::Builder::new(TokioExecutor::new());
     builder.http1().timer(hyper_util::rt::TokioTimer::new()).header_read_timeout(limits::SERVER_HANDSHAKE);
+    builder.http2().max_pending_accept_reset_streams(balsa_base::http_server::MAX_CANCELLED_STREAMS);
     if let Err(error) = builder.serve_connection_with_upgrades(TokioIo::new(stream), service).await {
         debug!(%error, "connection");
     }

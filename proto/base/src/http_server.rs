@@ -9,6 +9,10 @@ use tokio::net::TcpStream;
 
 use crate::listener::Limited;
 
+/// Requests that a client may cancel on one HTTP/2 connection while the server stalls. One more closes the connection, with its
+/// watches. The library's default is 20.
+pub const MAX_CANCELLED_STREAMS: usize = 250;
+
 /// Makes the response for a path. It is boxed, so that hyper's server is compiled once for all such ports.
 pub type Respond = Box<dyn Fn(&str) -> http::Result<Response<String>> + Send>;
 

@@ -129,7 +129,10 @@ impl Port {
         let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
         let mut builder = auto::Builder::new(TokioExecutor::new());
         builder.http1().timer(TokioTimer::new());
-        builder.http2().max_concurrent_streams(self.streams);
+        builder
+            .http2()
+            .max_concurrent_streams(self.streams)
+            .max_pending_accept_reset_streams(balsa_base::http_server::MAX_CANCELLED_STREAMS);
         let service = service_fn(move |request: Request<Incoming>| {
             peer.heard();
             let (port, user) = (self.clone(), trust.user(&chain, request.headers()));

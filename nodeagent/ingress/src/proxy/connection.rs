@@ -124,6 +124,7 @@ fn server() -> auto::Builder<TokioExecutor> {
     server
         .http2()
         .max_concurrent_streams(STREAMS_PER_CONNECTION)
+        .max_pending_accept_reset_streams(STREAMS_PER_CONNECTION as usize)
         .max_header_list_size(HEAD_BYTES)
         .max_send_buf_size(HEAD_BYTES as usize)
         .initial_connection_window_size(WINDOW_BYTES)
