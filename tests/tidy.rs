@@ -74,13 +74,23 @@ fn arrows_between_crates_go_one_way() {
     }
 }
 
-/// Cargo only warns when a newer openraft needs another version than the patch has.
+/// By default, h2 closes a connection on which 20 requests were cancelled while the server stalled.
 #[test]
-fn openraft_builds_no_histogram_tables() {
-    let lock = read(&Path::new(ROOT).join("Cargo.lock"));
-    let entries: Vec<_> =
-        lock.split("\n\n").filter(|entry| entry.contains("name = \"base2histogram\"")).collect();
-    assert!(entries.iter().all(|entry| !entry.contains("source = ")), "see store/no-histogram: {entries:?}");
+fn every_http2_server_sets_its_limit_of_cancelled_requests() {
+    let is_product = |path: &PathBuf| {
+        let name = path.strip_prefix(ROOT).expect("a source is below the root").to_string_lossy();
+        !["test", "fake", "suites/"].iter().any(|word| name.contains(word))
+    };
+    let mut servers = 0;
+    for path in sources().into_iter().filter(is_product) {
+        let text = read(&path);
+        if ["auto::Builder", "server::conn::http2", "Server::builder"].iter().any(|word| text.contains(word))
+        {
+            assert!(text.contains("max_pending_accept_reset_streams"), "{}", path.display());
+            servers += 1;
+        }
+    }
+    assert!(servers > 5, "only {servers} servers were found");
 }
 
 #[test]

@@ -114,6 +114,11 @@ impl Diagnosis<'_> {
                 "if that lasts, check its disk and network",
             );
         }
+        if !member.slow.is_empty() {
+            let remedy =
+                "writes take at least as long; if you did not expect that, check its disk and network";
+            self.warn(format!("the member {name} is slow: {}", member.slow.join(", ")), remedy);
+        }
         let percent = member.size_bytes.saturating_mul(100).checked_div(member.quota_bytes).unwrap_or(0);
         if percent >= FULL_PERCENT && store.alarms.is_empty() {
             let remedy = "delete objects and run balsactl defrag, or raise its --quota-backend-bytes";

@@ -62,6 +62,8 @@ pub struct Member {
     pub health: Health,
     pub error: Option<String>,
     pub lag_entries: Option<u64>,
+    /// Describes its disk and each of its peers that stay slow.
+    pub slow: Vec<String>,
     pub size_bytes: i64,
     pub quota_bytes: i64,
 }

@@ -19,6 +19,7 @@ struct Answer {
     id: u64,
     status: StatusResponse,
     overview: Option<Overview>,
+    slow: Vec<String>,
     members: Vec<etcd::Member>,
     /// It served a linearizable read, so it has a majority and has applied all that was committed.
     is_current: bool,
@@ -65,14 +66,15 @@ async fn ask(client: &StoreClient, url: &str, patience: Duration) -> Result<Answ
     let list = |linearizable| async move {
         ClusterClient::new(channel.clone()).member_list(MemberListRequest { linearizable }).await
     };
-    let status = async { overview::ask(&mut MaintenanceClient::new(channel.clone())).await.map_err(plain) };
+    let status =
+        async { overview::report(&mut MaintenanceClient::new(channel.clone())).await.map_err(plain) };
     let (status, known, confirmed) =
         tokio::join!(within(patience, status), within(patience, list(false)), within(patience, list(true)));
-    let (status, overview) = status?;
+    let overview::Report { status, overview, slow } = status?;
     let id = status.header.as_ref().map_or(0, |header| header.member_id);
     let is_current = confirmed.is_ok();
     let members = confirmed.or(known).map(|list| list.into_inner().members).unwrap_or_default();
-    Ok(Answer { id, status, overview, members, is_current })
+    Ok(Answer { id, status, overview, slow, members, is_current })
 }
 
 impl Answers {
@@ -124,6 +126,7 @@ impl Answers {
             health,
             error: url.and_then(|url| self.error(url)),
             lag_entries: seen.and_then(|seen| seen.lag_entries).max(unapplied),
+            slow: own.map(|own| own.slow.clone()).unwrap_or_default(),
             size_bytes: own.map_or(0, |own| own.status.db_size),
             quota_bytes: own.map_or(0, |own| own.status.db_size_quota),
         }

@@ -239,6 +239,8 @@ pub(crate) const MARK_WRITE_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Between two syncs of changed marks. A power cut forgets the acknowledgements of this long.
 pub(crate) const MARK_SYNC_INTERVAL: Duration = Duration::from_secs(1);
+/// On a slow disk, the interval is so many times the last such sync. The log's syncs may wait behind each.
+pub(crate) const MARK_SYNC_SPACING: u32 = 10;
 
 /// How long a member waits for a page of another one.
 pub const PEER_PAGE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -249,8 +251,21 @@ pub const MAX_PEER_PAGE_BYTES: usize = 1024 * 1024;
 /// Between two progress notifications of a watcher at least. etcd's value.
 pub const MIN_WATCH_PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A peer that does not take a connection within this is unreachable.
-pub const PEER_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// A peer that does not take a connection within this is unreachable. With TLS it takes two round trips.
+pub const PEER_CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// After failed elections, the wait for the next one doubles at most so often.
+pub(crate) const ELECTION_DOUBLINGS: u32 = 3;
+
+/// A disk or a peer is reported as slow when each of its last syncs or round trips took this long.
+pub(crate) const SLOW: Duration = Duration::from_millis(100);
+pub(crate) const SLOW_SYNC_SAMPLES: usize = 8;
+pub(crate) const SLOW_PEER_SAMPLES: usize = 3;
+/// Between two warnings in the log about what stays slow.
+pub(crate) const SLOW_WARNING_INTERVAL: Duration = Duration::from_secs(10 * 60);
+
+/// Calls that a client may cancel on one connection while the member stalls. One more closes the connection.
+pub(crate) const MAX_CANCELLED_CALLS: usize = 10_000;
 
 /// Bytes that wait to be sent at each end of a tunnel between members: one full frame of HTTP/2.
 pub(crate) const TUNNEL_BUFFER_BYTES: usize = 16 * 1024;
@@ -335,8 +350,28 @@ pub(crate) const ARCHIVE_BASE_LEVEL_BYTES: u64 = 16 << 20;
 pub(crate) const ARCHIVE_LEVEL_RATIO: f64 = 5.0;
 /// The archive exceeds its size limit by what is written in this time.
 pub(crate) const ARCHIVE_TRIM_INTERVAL: Duration = Duration::from_secs(10);
+/// The same while the disk has less than [`TIGHT_DISK_BYTES`] free.
+pub(crate) const ARCHIVE_TIGHT_TRIM_INTERVAL: Duration = Duration::from_millis(250);
+/// The archive is trimmed to keep this much of each member's disk free: for the raft log, flushes and rewrites of tables.
+pub(crate) const ARCHIVE_LEAVES_FREE_BYTES: u64 = 256 << 20;
+/// A lack of space leaves the archive this much. Less is not worth a trim or a rewrite either.
+pub(crate) const ARCHIVE_SMALL_BYTES: u64 = 16 << 20;
+/// The archive's tables are rewritten in steps of about this size.
+pub(crate) const ARCHIVE_REWRITE_STEP_BYTES: u64 = 64 << 20;
+/// Beyond this size of a batch, the archive's records are written ahead of it, in parts of the same size.
+pub(crate) const ARCHIVE_BATCH_BYTES: usize = 4 << 20;
 /// An encoded origin is stored with each change of its transaction.
 pub(crate) const ORIGIN_BYTES: usize = 4 << 10;
+
+/// A disk with less free space than this may soon be full.
+pub(crate) const TIGHT_DISK_BYTES: u64 = 4 << 30;
+/// The space that writes may need at any moment: one flush and one segment of the log.
+pub(crate) const WRITE_HEADROOM_BYTES: u64 = STATE_WRITE_BUFFER_BYTES as u64 + LOG_SEGMENT_BYTES;
+/// A member reserves this much of a tight disk, but at most one of so many parts.
+pub(crate) const RESERVE_BYTES: u64 = 128 << 20;
+pub(crate) const RESERVE_DISK_PARTS: u64 = 16;
+/// Between two looks at whether the disk has become tight.
+pub(crate) const RESERVE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A count at an old revision replays the changes since then; beyond this many, scanning the range is cheaper.
 pub const COUNT_REPLAY_CHANGES: i64 = 100_000;

@@ -6,6 +6,7 @@
 pub(crate) mod health_checks;
 pub mod peers;
 pub(crate) mod process;
+pub(crate) mod recent;
 
 pub use balsa_base::metrics::{instrument, page};
 pub use health_checks::HealthChecks;

@@ -18,9 +18,11 @@ use tonic::{Request, Status};
 use crate::cluster::{level, witness};
 use crate::consensus::PeerView;
 use crate::context::MemberContext;
+use crate::maintenance::slowness;
 use crate::membership::level_hold;
 
 const KEY: &str = "balsa-overview-bin";
+const SLOW_KEY: &str = "balsa-slow-bin";
 
 /// The cluster as one member sees it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,11 +60,40 @@ where
     T::ResponseBody: http_body::Body<Data = Bytes> + Send + 'static,
     <T::ResponseBody as http_body::Body>::Error: Into<StdError> + Send,
 {
+    let Report { status, overview, .. } = report(client).await?;
+    Ok((status, overview))
+}
+
+/// All that a member says about itself.
+#[doc(hidden)]
+pub struct Report {
+    pub status: StatusResponse,
+    pub overview: Option<Overview>,
+    /// Describes its disk and each of its peers that stay slow.
+    pub slow: Vec<String>,
+}
+
+#[doc(hidden)]
+pub async fn report<T>(client: &mut MaintenanceClient<T>) -> Result<Report, Status>
+where
+    T: GrpcService<tonic::body::Body>,
+    T::ResponseBody: http_body::Body<Data = Bytes> + Send + 'static,
+    <T::ResponseBody as http_body::Body>::Error: Into<StdError> + Send,
+{
     let mut request = Request::new(StatusRequest {});
     request.metadata_mut().insert_bin(KEY, MetadataValue::from_bytes(b"1"));
     let response = client.status(request).await?;
     let json = response.metadata().get_bin(KEY).and_then(|value| value.to_bytes().ok());
-    Ok((response.into_inner(), json.and_then(|json| serde_json::from_slice(&json).ok())))
+    let overview = json.and_then(|json| serde_json::from_slice(&json).ok());
+    let texts = response.metadata().get_all_bin(SLOW_KEY).iter().filter_map(|value| value.to_bytes().ok());
+    let slow = texts.map(|text| String::from_utf8_lossy(&text).into_owned()).collect();
+    Ok(Report { status: response.into_inner(), overview, slow })
+}
+
+pub(crate) fn attach_slowness(context: &MemberContext, response: &mut MetadataMap) {
+    for slow in slowness::find(context) {
+        response.append_bin(SLOW_KEY, MetadataValue::from_bytes(slow.to_string().as_bytes()));
+    }
 }
 
 pub(crate) fn is_wanted(request: &MetadataMap) -> bool {

@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 use crate::config::Config;
 use crate::consensus::raft_thread::RaftThread;
 use crate::data_dir;
+use crate::maintenance::reserve;
 pub use crate::member::StartError;
 use crate::member::{Ground, Member, connector};
 use crate::membership::{id_file, join};
@@ -30,7 +31,10 @@ pub fn run(
     ready: oneshot::Sender<()>,
     shutdown: CancellationToken,
 ) -> BoxFuture<'static, Result<(), StartError>> {
-    Box::pin(run_member(config, ready, shutdown))
+    Box::pin(async move {
+        let data_dir = config.data_dir.clone();
+        run_member(config, ready, shutdown).await.inspect_err(|_| reserve::advise_if_full(&data_dir))
+    })
 }
 
 async fn run_member(
@@ -55,6 +59,7 @@ async fn run_member(
     let outcome = tokio::select! {
         outcome = member.serve(&config, ports, ready, &shutdown) => outcome,
         error = join::until_etcd_is_met(&config, &connector, member.consensus()) => Err(error.into()),
+        never = reserve::keep(&config.data_dir) => match never {},
     };
     let databases = member.databases.clone();
     member.stop(&config).await;

@@ -12,4 +12,5 @@ mod pause;
 mod power;
 mod secrets;
 mod settings;
+mod space;
 mod wake_ups;

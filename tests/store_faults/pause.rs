@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use balsa_lab::eventually;
+use balsa_lab::workloads::wire;
+use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
 
 use crate::load;
 use crate::members::Members;
@@ -63,6 +65,28 @@ fn bug_15247_and_12528_a_leader_that_wakes_up_revokes_nothing() -> Result<()> {
         ensure!(value.is_some(), "the key went away with a lease that was kept alive");
     }
     Ok(())
+}
+
+#[test]
+fn calls_that_time_out_during_a_stall_do_not_end_the_others_of_their_connection() -> Result<()> {
+    let mut members = Members::new(1)?;
+    members.start_all(None)?;
+    load::run(async {
+        let kv = KvClient::new(load::connect(&members.endpoint(0)));
+        let put = || {
+            let mut kv = kv.clone();
+            async move { kv.put(wire::put("k", "v", 0)).await }
+        };
+        put().await?;
+        members.pause(0)?;
+        let patient = tokio::spawn(put());
+        for _ in 0..60 {
+            drop(tokio::time::timeout(Duration::from_millis(5), put()).await);
+        }
+        members.wake(0)?;
+        patient.await??;
+        Ok(())
+    })
 }
 
 fn leader_and_others(members: &Members) -> Result<(usize, Vec<usize>)> {

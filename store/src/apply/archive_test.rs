@@ -17,7 +17,7 @@ use proptest::test_runner::RngSeed;
 
 use super::{AppliedPosition, Applier, ApplyOptions};
 use crate::archive::{ArchiveError, changes, envelope, policy, range_at, timeline};
-use crate::backend::{ARCHIVE_START, Backend, Column, MemoryBackend, RocksBackend, View};
+use crate::backend::{ARCHIVE_START, Backend, Column, MemoryBackend, RocksBackend, View, WriteBatch};
 use crate::cluster::level::ARCHIVE;
 use crate::host;
 use crate::limits::ARCHIVE_SCAN_RECORDS;
@@ -309,4 +309,38 @@ fn the_archive_does_not_count_against_the_quota() {
     member.mvcc.version().backend.defragment().unwrap();
     assert!(member.read(|view| timeline::bytes(view, &member.policy())).unwrap() > 1_900_000);
     assert!(member.mvcc.db_size() < 100_000, "{}", member.mvcc.db_size());
+}
+
+#[test]
+fn records_ahead_of_their_batch_do_not_count_and_a_start_removes_them() {
+    let [mut finished, crashed] = [(); 2].map(|()| {
+        let mut member = Member::keeping(Keep::Versions);
+        member.put("/k/a", "one");
+        member.put("/k/a", "two");
+        member
+    });
+    finished.put("/k/a", "three");
+    let shown = |member: &Member| (member.changes(""), member.changes("/k/a"), member.list_at(2).unwrap());
+    let before = shown(&crashed);
+    let records = crashed.records();
+
+    let backend = crashed.mvcc.version().backend.clone();
+    let ahead = finished.read(|view| {
+        let mut batch = WriteBatch::default();
+        let mut cursor = view.cursor(Column::Meta, ARCHIVE_START, &[]);
+        cursor.seek(ARCHIVE_START).unwrap();
+        while let Some((key, value)) = cursor.item() {
+            batch.put(Column::Meta, key.to_vec(), value.to_vec());
+            cursor.next().unwrap();
+        }
+        batch
+    });
+    backend.write(&ahead).unwrap();
+    assert_eq!(crashed.records().len(), records.len() + 2);
+    assert_eq!(shown(&crashed), before);
+
+    let mut restarted = Member::open(backend);
+    assert_eq!(restarted.records(), records);
+    restarted.applier.apply(&finished.log[crashed.log.len()..]).unwrap();
+    assert_eq!(restarted.records(), finished.records());
 }

@@ -14,7 +14,7 @@ use crate::revision::Revision;
 
 pub fn read(view: &dyn View, request: &ChangesRequest) -> Result<ChangesResponse, ArchiveError> {
     let policy = policy::load(view)?;
-    let from = request.from.map_or(record::NEWEST, record::revision);
+    let from = request.from.map_or(record::NEWEST, record::revision).min(record::newest(view)?);
     if request.key.is_empty() {
         of_all(view, &policy, request, from)
     } else {
@@ -74,7 +74,7 @@ fn of_key(
     );
     let mut cursor = view.cursor(Column::Meta, &record::undo_key(key, after), &end);
     cursor.seek_for_prev(&record::undo_key(key, from))?;
-    let (mut restorer, mut bytes, mut skipped) = (Restorer::new(view, &end), 0, 0);
+    let (mut restorer, mut bytes, mut skipped) = (Restorer::new(view, &end)?, 0, 0);
     // The version after the current change, if the next change was read.
     let mut known = None;
     while let Some((at, undo)) = record::current::<Undo>(&*cursor)? {

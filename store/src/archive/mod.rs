@@ -8,7 +8,8 @@
 //!                                                undo a/9: 2, as a difference from the live value
 //! ```
 //! A record depends only on newer ones, so the oldest can always be removed. Apply writes the records in the batch of their
-//! change, so all members have the same. Nothing but the policy is held in memory.
+//! change, so all members have the same. If that batch grows large, they go ahead of it, and count only once it follows.
+//! Nothing but the policy is held in memory.
 
 pub(crate) mod changes;
 pub(crate) mod envelope;
@@ -19,7 +20,7 @@ pub(crate) mod recorder;
 pub(crate) mod timeline;
 mod undo;
 
-pub(crate) use record::subject;
+pub(crate) use record::{newest, revision_in, subject};
 
 use crate::backend::BackendError;
 

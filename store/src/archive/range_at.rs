@@ -28,7 +28,7 @@ pub fn read(
     let range_end = range.end_bound();
     let end = range_end.as_ref().map_or(record::UNDOS_END.to_vec(), |end| record::undo_prefix(end));
     let mut changed = view.cursor(Column::Meta, &record::undo_prefix(range.start()), &end);
-    let mut restorer = Restorer::new(view, &end);
+    let mut restorer = Restorer::new(view, &end)?;
     let (mut from, mut bytes) = (range.start().to_vec(), 0);
     for scanned in 0.. {
         changed.seek(&record::undo_prefix(&from))?;

@@ -12,8 +12,8 @@ use bytes::Bytes;
 use prost::Message;
 
 use crate::backend::{BackendError, Column, Cursor, View};
-use crate::mvcc::codec;
 use crate::mvcc::read::corrupt;
+use crate::mvcc::{codec, load};
 use crate::revision::Revision;
 
 pub const POLICY: &[u8] = b"~p";
@@ -91,6 +91,16 @@ pub fn subject(at: &[u8], value: &[u8]) -> Option<Vec<u8>> {
     }
 }
 
+/// The end of the view's last revision. Readers must ignore later records, which were written ahead of their batch.
+pub fn newest(view: &dyn View) -> Result<Revision, BackendError> {
+    Ok(Revision::last_of(load::number(view, load::REVISION)?.unwrap_or(0)))
+}
+
+/// The revision in the key of an entry or an undo record.
+pub fn revision_in(at: &[u8]) -> Option<Revision> {
+    codec::parse_log_key(at.last_chunk::<12>()?)
+}
+
 /// A cursor over the entries after a revision.
 pub fn entries_after(view: &dyn View, revision: i64) -> Box<dyn Cursor + '_> {
     view.cursor(Column::Meta, &entry_key(Revision::last_of(revision)), &entry_key(NEWEST))
@@ -99,8 +109,7 @@ pub fn entries_after(view: &dyn View, revision: i64) -> Box<dyn Cursor + '_> {
 /// Decodes the entry or undo record under the cursor.
 pub fn current<M: Message + Default>(cursor: &dyn Cursor) -> Result<Option<(Revision, M)>, BackendError> {
     let Some((at, bytes)) = cursor.item() else { return Ok(None) };
-    let revision = at.last_chunk::<12>().and_then(|tail| codec::parse_log_key(tail));
-    revision.zip(M::decode(bytes).ok()).map(Some).ok_or_else(|| corrupt(Column::Meta, at))
+    revision_in(at).zip(M::decode(bytes).ok()).map(Some).ok_or_else(|| corrupt(Column::Meta, at))
 }
 
 pub fn entry(view: &dyn View, at: Revision) -> Result<Entry, BackendError> {

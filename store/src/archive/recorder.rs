@@ -8,9 +8,9 @@ use prost::Message;
 use super::record::{self, Entry, Undo};
 use super::undo::Packer;
 use super::{policy, timeline};
-use crate::backend::{Backend, BackendError, Column};
+use crate::backend::{Backend, BackendError, Column, WriteBatch};
 use crate::error::Error;
-use crate::limits::ARCHIVE_ELECTIONS;
+use crate::limits::{ARCHIVE_BATCH_BYTES, ARCHIVE_ELECTIONS};
 use crate::mvcc::read::ReadError;
 use crate::mvcc::write::{Changed, Writer};
 use crate::mvcc::{Mvcc, codec};
@@ -29,6 +29,7 @@ pub struct Recorder {
 
 impl Recorder {
     pub fn load(backend: &dyn Backend, mvcc: Mvcc) -> Result<Self, BackendError> {
+        timeline::remove_unfinished(backend)?;
         let (policy, last) = backend.read(|view| {
             let policy = policy::load(view)?;
             let last = timeline::last(view, &policy)?;
@@ -47,6 +48,8 @@ impl Recorder {
         origin: &Origin,
         unix_ms: i64,
     ) -> Result<(), ReadError> {
+        // A small command can replace any amount of data.
+        let mut ahead = WriteBatch::default();
         for change in changes {
             let key = &change.kv.key;
             let undo = match (policy::kept(&self.policy, key).0, &change.replaced) {
@@ -74,8 +77,16 @@ impl Recorder {
                 (entry_key.len() + entry.encoded_len() + undo_key.len() + undo.encoded_len()) as u64;
             entry.offset = self.offset;
             self.offset += entry.bytes;
-            writer.batch().put(Column::Meta, entry_key, entry.encode_to_vec());
-            writer.batch().put(Column::Meta, undo_key, undo.encode_to_vec());
+            let batch =
+                if writer.batch().size_bytes() < ARCHIVE_BATCH_BYTES { writer.batch() } else { &mut ahead };
+            batch.put(Column::Meta, entry_key, entry.encode_to_vec());
+            batch.put(Column::Meta, undo_key, undo.encode_to_vec());
+            if ahead.size_bytes() >= ARCHIVE_BATCH_BYTES {
+                self.mvcc.version().backend.write(&std::mem::take(&mut ahead))?;
+            }
+        }
+        if !ahead.is_empty() {
+            self.mvcc.version().backend.write(&ahead)?;
         }
         Ok(())
     }

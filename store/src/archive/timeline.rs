@@ -11,7 +11,7 @@ use crate::revision::Revision;
 /// The newest entry, or an empty one.
 pub(super) fn last(view: &dyn View, policy: &Policy) -> Result<Entry, BackendError> {
     let mut cursor = record::entries_after(view, policy::horizon(policy).revision);
-    cursor.seek_to_last()?;
+    cursor.seek_for_prev(&record::entry_key(record::newest(view)?))?;
     Ok(record::current(&*cursor)?.map(|(_, entry)| entry).unwrap_or_default())
 }
 
@@ -71,11 +71,35 @@ pub fn due_horizon(view: &dyn View, newest: i64, now_ms: i64) -> Result<Option<M
     is_due.then(|| search(view, &policy, newest, |entry| exceeds(entry, 99))).transpose()
 }
 
+/// The horizon that leaves at most `bytes`, if the archive has more.
+pub fn horizon_leaving(view: &dyn View, newest: i64, bytes: u64) -> Result<Option<Moment>, BackendError> {
+    let policy = policy::load(view)?;
+    let last = last(view, &policy)?;
+    let found = search(view, &policy, newest, |entry| entry.offset + bytes < last.offset + last.bytes)?;
+    Ok(Some(found).filter(|found| found.revision > policy::horizon(&policy).revision))
+}
+
 /// Removes one page of trimmed changes from `from` on. Returns where to go on, or `None` if there was nothing.
 pub fn sweep(backend: &dyn Backend, from: Revision) -> Result<Option<Revision>, BackendError> {
+    remove_page(backend, from, Revision::last_of(policy::horizon(&backend.read(policy::load)?).revision))
+}
+
+/// Removes the records that were written ahead of a batch that never followed.
+pub(super) fn remove_unfinished(backend: &dyn Backend) -> Result<(), BackendError> {
+    let mut from = backend.read(record::newest)?;
+    while let Some(reached) = remove_page(backend, from, record::NEWEST)? {
+        from = reached;
+    }
+    Ok(())
+}
+
+fn remove_page(
+    backend: &dyn Backend,
+    from: Revision,
+    end: Revision,
+) -> Result<Option<Revision>, BackendError> {
     let mut batch = WriteBatch::default();
     let reached = backend.read(|view| {
-        let end = Revision::last_of(policy::horizon(&policy::load(view)?).revision);
         let (lower, mut reached) = (record::entry_key(from.min(end)), None);
         let mut cursor = view.cursor(Column::Meta, &lower, &record::entry_key(end));
         cursor.seek(&lower)?;

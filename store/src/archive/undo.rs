@@ -50,13 +50,15 @@ impl Packer {
 pub struct Restorer<'a> {
     view: &'a dyn View,
     cursor: Box<dyn Cursor + 'a>,
+    newest: Revision,
     zstd: DCtx<'static>,
 }
 
 impl<'a> Restorer<'a> {
     /// It reads the undo records before `end`.
-    pub fn new(view: &'a dyn View, end: &[u8]) -> Self {
-        Self { view, cursor: view.cursor(Column::Meta, &record::undo_prefix(b""), end), zstd: DCtx::create() }
+    pub fn new(view: &'a dyn View, end: &[u8]) -> Result<Self, BackendError> {
+        let cursor = view.cursor(Column::Meta, &record::undo_prefix(b""), end);
+        Ok(Self { view, cursor, newest: record::newest(view)?, zstd: DCtx::create() })
     }
 
     /// The version of `key` just after `at`. `live` is the revision of the live version, in case that the key has not changed since.
@@ -71,6 +73,7 @@ impl<'a> Restorer<'a> {
         let (mut chain, mut base) = (Vec::new(), live.filter(|live| *live <= at));
         while self.cursor.item().is_some_and(|(found, _)| found.starts_with(&prefix))
             && let Some((revision, undo)) = record::current::<Undo>(&*self.cursor)?
+            && revision <= self.newest
         {
             // The changes between were forgotten.
             if chain.is_empty() && undo.mod_revision > at.main {

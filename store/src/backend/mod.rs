@@ -7,6 +7,7 @@
 pub mod batch;
 pub mod memory;
 pub mod rocks;
+pub(crate) mod space;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -97,6 +98,18 @@ pub trait Backend: Send + Sync + std::fmt::Debug + 'static {
 
     /// Bytes taken up, and bytes that a full compaction would leave.
     fn size(&self) -> BackendSize;
+
+    /// `None` for a state that is on no disk of a known size.
+    #[doc(hidden)]
+    fn disk_usage(&self) -> Option<space::DiskUsage> {
+        None
+    }
+
+    /// Like [`Backend::defragment`], for the archive alone.
+    #[doc(hidden)]
+    fn defragment_archive(&self) -> Result<(), BackendError> {
+        Ok(())
+    }
 
     /// Empties its write buffers and caches.
     fn release_memory(&self) -> Result<(), BackendError> {

@@ -23,6 +23,7 @@ use rocksdb::{
     FlushOptions, Options, ReadOptions, Snapshot, WriteOptions,
 };
 
+use super::space::{DiskUsage, FileSystem, check_room};
 use super::{ARCHIVE_START, Backend, BackendError, BackendSize, Change, Column, Cursor, View, WriteBatch};
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
@@ -125,6 +126,35 @@ impl RocksBackend {
         self.db.flush_cfs_opt(&Column::ALL.map(|column| self.family(column)), &options)
     }
 
+    fn rewrite(&self, column: Column) -> Result<(), BackendError> {
+        self.flush()
+            .map_err(|source| BackendError::Defragment { column: column.name(), source: source.into() })?;
+        failpoint::pass(Point::DefragmentAfterFlush);
+        check_room(self, column)?;
+        let mut options = CompactOptions::default();
+        // Automatic compactions go on meanwhile: an exclusive one would let writes pile up.
+        options.set_exclusive_manual_compaction(false);
+        options.set_bottommost_level_compaction(BottommostLevelCompaction::ForceOptimized);
+        self.db.compact_range_cf_opt(self.family(column), None::<&[u8]>, None::<&[u8]>, &options);
+        failpoint::pass(Point::DefragmentAfterColumn);
+        Ok(())
+    }
+
+    fn stored_bytes(&self, column: Column) -> u64 {
+        self.property(column, "rocksdb.live-sst-files-size")
+    }
+
+    fn buffered_bytes(&self, column: Column) -> u64 {
+        self.property(column, "rocksdb.cur-size-all-mem-tables")
+    }
+
+    fn bytes_before_archive(&self) -> u64 {
+        let range = [rocksdb::Range::new(b"", ARCHIVE_START)];
+        self.db
+            .get_approximate_sizes_cf(self.family(Column::Meta), &range)
+            .map_or(0, |sizes| sizes.iter().sum())
+    }
+
     fn property(&self, column: Column, name: &str) -> u64 {
         self.db.property_int_value_cf(self.family(column), name).ok().flatten().unwrap_or(0)
     }
@@ -185,21 +215,19 @@ impl Backend for RocksBackend {
     }
 
     fn defragment(&self) -> Result<(), BackendError> {
-        let mut options = CompactOptions::default();
-        // Automatic compactions go on meanwhile: an exclusive one would let writes pile up.
-        options.set_exclusive_manual_compaction(false);
-        options.set_bottommost_level_compaction(BottommostLevelCompaction::Force);
-        for column in Column::ALL {
-            let family = self.family(column);
-            self.flush().map_err(|source| BackendError::Defragment {
-                column: column.name(),
-                source: source.into(),
-            })?;
-            failpoint::pass(Point::DefragmentAfterFlush);
-            self.db.compact_range_cf_opt(family, None::<&[u8]>, None::<&[u8]>, &options);
-            failpoint::pass(Point::DefragmentAfterColumn);
-        }
-        Ok(())
+        Column::ALL.into_iter().try_for_each(|column| self.rewrite(column))
+    }
+
+    fn defragment_archive(&self) -> Result<(), BackendError> {
+        self.rewrite(Column::Meta)
+    }
+
+    fn disk_usage(&self) -> Option<DiskUsage> {
+        Some(DiskUsage {
+            free_bytes: FileSystem::of(&self.root)?.free_bytes,
+            archive_bytes: self.stored_bytes(Column::Meta).saturating_sub(self.bytes_before_archive()),
+            column_bytes: Column::ALL.map(|column| self.stored_bytes(column) + self.buffered_bytes(column)),
+        })
     }
 
     fn release_memory(&self) -> Result<(), BackendError> {
@@ -213,13 +241,9 @@ impl Backend for RocksBackend {
     fn size(&self) -> BackendSize {
         let mut size = BackendSize::default();
         for column in Column::ALL {
-            let buffered = self.property(column, "rocksdb.cur-size-all-mem-tables");
-            let mut stored = self.property(column, "rocksdb.live-sst-files-size");
-            if column == Column::Meta {
-                let others = [rocksdb::Range::new(b"", ARCHIVE_START)];
-                let sizes = self.db.get_approximate_sizes_cf(self.family(column), &others);
-                stored = sizes.map_or(0, |sizes| sizes.iter().sum());
-            }
+            let buffered = self.buffered_bytes(column);
+            let stored =
+                if column == Column::Meta { self.bytes_before_archive() } else { self.stored_bytes(column) };
             size.total_bytes += buffered + stored;
             size.in_use_bytes +=
                 buffered + stored.min(self.property(column, "rocksdb.estimate-live-data-size"));
@@ -359,6 +383,7 @@ fn family_options(column: Column, cache: &Cache) -> Options {
             options.set_max_bytes_for_level_base(limits::ARCHIVE_BASE_LEVEL_BYTES);
             options.set_target_file_size_base(limits::ARCHIVE_BASE_LEVEL_BYTES / 2);
             options.set_max_bytes_for_level_multiplier(limits::ARCHIVE_LEVEL_RATIO);
+            options.set_max_compaction_bytes(limits::ARCHIVE_REWRITE_STEP_BYTES);
         }
         Column::Lease => options.set_write_buffer_size(limits::STATE_SMALL_WRITE_BUFFER_BYTES),
     }

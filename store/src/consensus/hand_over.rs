@@ -2,7 +2,7 @@
 //!
 //! Raft does not wait for the leader's own disk: heartbeats go on, and entries commit once a majority has synced them. But the
 //! write queue ([`crate::limits::LOG_WRITER_QUEUE`]) fills, and then raft blocks too. etcd's leader falls silent at once and is
-//! replaced after an election timeout. Ours asks for that election as soon as one write has taken as long.
+//! replaced after an election timeout. Ours asks for that election as soon as one write is that much slower than the last.
 //!
 //! The heir is a voter that answers, is no witness, and has synced more of the log than this member, which shows that its disk
 //! works. Without such a voter this member keeps leading.
@@ -71,7 +71,9 @@ impl HandOver {
     }
 
     fn hang(&self) -> Option<Duration> {
-        self.writing.elapsed().filter(|waiting| *waiting > self.election_timeout)
+        // On a disk that is always slow, a write may wait behind another sync.
+        let usual = self.writing.recent().newest().min(self.election_timeout);
+        self.writing.elapsed().filter(|waiting| *waiting > self.election_timeout + usual)
     }
 
     fn heir(&self) -> Option<u64> {

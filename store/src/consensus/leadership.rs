@@ -3,18 +3,22 @@
 //! It reports "no leader" when a leader has not heard from a majority for an election timeout (check-quorum), and when a
 //! follower has not heard from its leader for as long. Raft itself would keep waiting, but clients must not. It reports the
 //! same while a leader whose disk hangs hands over ([`super::hand_over`]).
+//!
+//! A leader without a majority also pauses its heartbeats. They would keep the members that it still reaches from voting.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
+use openraft::type_config::alias::SerdeInstantOf;
 use openraft::{Instant as _, ServerState};
 use tokio::time::{Instant, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
 
 use super::hand_over::HandOver;
 use super::raft::Raft;
+use super::runtime_watch::HostReceiver;
 use super::types::TypeConfig;
 use super::{Leadership, MemberView, Members};
 use crate::host::watch;
@@ -22,6 +26,9 @@ use crate::metrics::Metrics;
 
 /// A silent peer or a hanging disk is noticed at most a tenth of an election timeout late.
 const LOOKS_PER_ELECTION_TIMEOUT: u32 = 10;
+
+/// A leader without a majority is quiet for so many election timeouts, and then tries again for as many.
+const QUIET_ELECTION_TIMEOUTS: u32 = 2;
 
 /// The task that publishes leadership and membership.
 pub struct Herald {
@@ -36,10 +43,21 @@ pub struct Herald {
     pub stopped: CancellationToken,
 }
 
-/// The earliest moment at which the leader could count as silent. A follower need not ask raft before then.
+/// When this member last heard the others.
 #[derive(Debug, Default)]
 pub struct Silence {
+    /// The earliest moment at which the leader could count as silent. A follower need not ask raft before then.
     not_before: Option<Instant>,
+    majority: Option<Contact>,
+}
+
+/// A leader's last answer from a majority, or else its election.
+#[derive(Debug)]
+struct Contact {
+    term: u64,
+    sent: Option<SerdeInstantOf<TypeConfig>>,
+    heard: Instant,
+    looked: Instant,
 }
 
 impl Herald {
@@ -47,7 +65,8 @@ impl Herald {
         let mut server = self.raft.server_metrics();
         let mut looks = tokio::time::interval(self.election_timeout / LOOKS_PER_ELECTION_TIMEOUT);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut seen = read(&server.borrow_watched());
+        let mut known = server.borrow_watched().clone();
+        let mut seen = read(&known);
         let mut was_alone = false;
         loop {
             let (mut leadership, members) = seen.clone();
@@ -64,11 +83,10 @@ impl Herald {
             tokio::select! {
                 biased;
                 () = shutdown.cancelled() => break,
-                changed = server.changed() => {
-                    if changed.is_err() {
-                        break;
-                    }
-                    seen = read(&server.borrow_watched());
+                changed = next_change(&mut server, &known) => {
+                    let Some(changed) = changed else { break };
+                    known = changed;
+                    seen = read(&known);
                 }
                 _ = looks.tick(), if !is_alone => {}
             }
@@ -82,28 +100,59 @@ impl Herald {
     }
 
     async fn is_over(&mut self, leadership: &Leadership, members: &[MemberView]) -> bool {
-        let is_leader = leadership.is_leader;
-        (is_leader && self.hand_over.look(leadership.term).await)
-            || (needs_others(is_leader, members) && self.is_cut_off(is_leader).await)
+        if !leadership.is_leader {
+            return members.len() > 1 && self.is_leader_silent().await;
+        }
+        let overdue = self.majority_overdue(leadership.term, members);
+        self.pace_heartbeats(overdue);
+        self.hand_over.look(leadership.term).await || overdue.is_some()
     }
 
-    /// Tolerates silence for 1.25 election timeouts, since a heartbeat may be in flight.
-    async fn is_cut_off(&mut self, is_leader: bool) -> bool {
-        let longest = self.election_timeout * 5 / 4;
-        let acked = self.raft.metrics().borrow_watched().last_quorum_acked.filter(|_| is_leader);
-        let silence = if let Some(acked) = acked {
-            Some(acked.elapsed())
-        } else if self.silence.not_before.is_some_and(|moment| Instant::now() < moment) {
-            None
-        } else {
-            // Every message of a leader renews the vote for it. A leader that no majority has answered yet counts from its
-            // election.
-            let renewed = self.raft.with_raft_state(|state| state.vote_last_modified()).await.ok().flatten();
-            let silence = renewed.map(|renewed| renewed.elapsed());
-            self.silence.not_before = silence.map(|silence| Instant::now() + longest.saturating_sub(silence));
-            silence
-        };
-        silence.is_some_and(|silence| silence > longest)
+    /// More than an election timeout, since a heartbeat may be in flight.
+    fn longest_silence(&self) -> Duration {
+        self.election_timeout * 5 / 4
+    }
+
+    async fn is_leader_silent(&mut self) -> bool {
+        if self.silence.not_before.is_some_and(|moment| Instant::now() < moment) {
+            return false;
+        }
+        // Every message of a leader renews the vote for it.
+        let renewed = self.raft.with_raft_state(|state| state.vote_last_modified()).await.ok().flatten();
+        let left = renewed.map(|renewed| self.longest_silence().saturating_sub(renewed.elapsed()));
+        self.silence.not_before = left.map(|left| Instant::now() + left);
+        left.is_some_and(|left| left.is_zero())
+    }
+
+    /// Returns by how much the answer of a majority is too late.
+    fn majority_overdue(&mut self, term: u64, members: &[MemberView]) -> Option<Duration> {
+        // A sole voter is a majority, even if its learners are silent.
+        if members.iter().filter(|member| !member.is_learner).count() < 2 {
+            self.silence.majority = None;
+            return None;
+        }
+        let now = Instant::now();
+        self.silence.majority.take_if(|contact| contact.term != term);
+        let contact =
+            self.silence.majority.get_or_insert(Contact { term, sent: None, heard: now, looked: now });
+        // Raft knows only when the answered message was sent. The answer came after that, and after the last look.
+        let sent = self.raft.metrics().borrow_watched().last_quorum_acked;
+        if let Some(newer) = sent.filter(|_| sent > contact.sent) {
+            contact.sent = sent;
+            contact.heard = now - newer.elapsed().min(now - contact.looked);
+        }
+        contact.looked = now;
+        (now - contact.heard).checked_sub(self.longest_silence())
+    }
+
+    fn pace_heartbeats(&self, overdue: Option<Duration>) {
+        let phase = QUIET_ELECTION_TIMEOUTS * self.election_timeout;
+        let is_quiet =
+            overdue.is_some_and(|overdue| (overdue.as_nanos() / phase.as_nanos()).is_multiple_of(2));
+        let switches = self.raft.runtime_config();
+        if switches.is_heartbeat_enabled() == is_quiet {
+            switches.heartbeat(!is_quiet);
+        }
     }
 
     fn tell(&self, leadership: Leadership, members: Members) {
@@ -134,10 +183,21 @@ impl Herald {
     }
 }
 
-/// Whether this member must hear from others. A sole voter is a majority, even if its learners are silent.
-fn needs_others(is_leader: bool, members: &[MemberView]) -> bool {
-    let voters = members.iter().filter(|member| !member.is_learner).count();
-    if is_leader { voters > 1 } else { members.len() > 1 }
+/// Skips the changes that only renew the time of the leader's last message. Returns `None` when raft has stopped.
+async fn next_change(
+    server: &mut HostReceiver<RaftServerMetrics<TypeConfig>>,
+    known: &RaftServerMetrics<TypeConfig>,
+) -> Option<RaftServerMetrics<TypeConfig>> {
+    loop {
+        server.changed().await.ok()?;
+        let now = server.borrow_watched();
+        if now.vote != known.vote
+            || now.state != known.state
+            || now.membership_config != known.membership_config
+        {
+            return Some(now.clone());
+        }
+    }
 }
 
 fn read(metrics: &RaftServerMetrics<TypeConfig>) -> (Leadership, Members) {

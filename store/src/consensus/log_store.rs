@@ -10,6 +10,7 @@ use std::ops::{Bound, Range, RangeBounds};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use openraft::entry::RaftEntry;
@@ -17,6 +18,7 @@ use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::{LogState, OptionalSend, RaftLogReader};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, timeout};
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::codec::{self, DecodeError};
@@ -76,6 +78,7 @@ pub struct LogStore {
     /// A commit index that the writer has not got yet. It goes with the next job, so that it wakes no thread.
     unsent: Option<LogId>,
     confirmations: Confirmations,
+    purge_patience: Option<Duration>,
     /// Completes when the syncs made on opening have finished. The mutex is never locked; it only makes the field `Sync`.
     opening: Mutex<Option<BoxFuture<'static, io::Result<()>>>>,
 }
@@ -116,6 +119,7 @@ impl LogStore {
             committed: meta.committed,
             unsent: None,
             confirmations: Confirmations::default(),
+            purge_patience: None,
             opening,
         })
     }
@@ -135,6 +139,11 @@ impl LogStore {
         self.confirmations = confirmations;
     }
 
+    /// Raft sends and answers no heartbeat while it waits for a purge.
+    pub(super) fn limit_wait_for_purges(&mut self, patience: Duration) {
+        self.purge_patience = Some(patience);
+    }
+
     pub fn write_clock(&self) -> WriteClock {
         self.shared.clock.clone()
     }
@@ -146,10 +155,7 @@ impl LogStore {
 
     async fn submit(&mut self, job: Job) -> io::Result<()> {
         for job in self.unsent.take().map(Job::SaveCommitted).into_iter().chain([job]) {
-            self.jobs
-                .send(job)
-                .await
-                .map_err(|_| io::Error::other("the thread that writes the raft log is gone"))?;
+            self.jobs.send(job).await.map_err(|_| writer_gone())?;
         }
         Ok(())
     }
@@ -157,7 +163,7 @@ impl LogStore {
     async fn submit_and_wait(&mut self, job: impl FnOnce(log_writer::Done) -> Job) -> io::Result<()> {
         let (done, result) = oneshot::channel();
         self.submit(job(done)).await?;
-        result.await.map_err(|_| io::Error::other("the thread that writes the raft log is gone"))?
+        result.await.map_err(|_| writer_gone())?
     }
 }
 
@@ -190,7 +196,9 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         let vote = *vote;
         self.confirmations.note_vote(vote);
+        let began = Instant::now();
         self.submit_and_wait(|done| Job::SaveVote { vote, done }).await?;
+        self.shared.clock.note_vote(began.elapsed());
         *self.shared.vote.write() = Some(vote);
         Ok(())
     }
@@ -230,7 +238,17 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn purge(&mut self, upto: LogId) -> io::Result<()> {
-        self.submit_and_wait(|done| Job::Purge { upto, done }).await?;
+        let (done, result) = oneshot::channel();
+        self.submit(Job::Purge { upto, done }).await?;
+        // A crash may undo a purge inside the log without harm, and its error fails the next write. One after a received
+        // snapshot moves the end of the log.
+        let is_inside =
+            self.shared.cache.read().last().is_some_and(|last| last.index > upto.index && last > upto);
+        let result = match self.purge_patience.filter(|_| is_inside) {
+            Some(patience) => timeout(patience, result).await.unwrap_or(Ok(Ok(()))),
+            None => result.await,
+        };
+        result.map_err(|_| writer_gone())??;
         failpoint::pass(Point::LogAfterPurge);
         *self.shared.purged.write() = Some(upto);
         self.shared.cache.write().purge(upto.index);
@@ -257,6 +275,9 @@ impl RaftLogReader<TypeConfig> for LogReader {
 
 impl LogReader {
     async fn read(&self, range: Range<u64>, max_bytes: usize) -> io::Result<Vec<Entry>> {
+        // The index may still have entries whose purge is being written.
+        let first = self.shared.purged.read().map_or(0, |purged| purged.index + 1);
+        let range = range.start.max(first.min(range.end))..range.end;
         let (cached, from) = {
             let cache = self.shared.cache.read();
             (cache.slice(range.clone()), cache.first().unwrap_or(u64::MAX))
@@ -276,6 +297,10 @@ impl LogReader {
         }
         Ok(cut(entries, max_bytes))
     }
+}
+
+fn writer_gone() -> io::Error {
+    io::Error::other("the thread that writes the raft log is gone")
 }
 
 /// The first entries that stay within `max_bytes`, and at least one.

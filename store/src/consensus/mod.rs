@@ -15,6 +15,7 @@ pub mod apply_thread;
 mod coalesce;
 pub mod codec;
 mod confirmations;
+mod election;
 pub mod hand_over;
 pub mod heir;
 pub mod leader_stamp;
@@ -120,6 +121,12 @@ pub trait Consensus: Send + Sync + 'static {
     fn progress(&self) -> Progress;
     fn request_timeout(&self) -> Duration;
     fn metrics(&self) -> &Metrics;
+
+    /// Each of the last few syncs of the log took at least this long.
+    #[doc(hidden)]
+    fn sync_time(&self) -> Duration {
+        Duration::ZERO
+    }
 
     /// Cancelled when consensus has stopped. Outside a shutdown that means a fatal error.
     fn stopped(&self) -> &CancellationToken;

@@ -96,7 +96,8 @@ impl PeerService {
                 entries: Vec::new(),
                 leader_commit: None,
             };
-            self.raft.append_entries(probe).await.map_err(stopped)?;
+            // The answer is the expected conflict.
+            drop(self.raft.append_entries(probe).await.map_err(stopped)?);
         }
         Ok(())
     }
@@ -135,7 +136,14 @@ impl Peer for PeerService {
     async fn vote(&self, request: Request<pb::VoteRequest>) -> Result<Response<pb::VoteResponse>, Status> {
         let claim = Claim::of_call(request.metadata());
         self.guard().admit(claim).await?;
-        let request = wire::vote_request_from(request.into_inner()).map_err(bad_message)?;
+        let is_transfer = request.get_ref().leadership_transfer;
+        let mut request = wire::vote_request_from(request.into_inner()).map_err(bad_message)?;
+        if is_transfer {
+            // The target of a transfer stands in the next term, so a late request cannot depose a newer leader.
+            let own = self.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(stopped)?;
+            request.leadership_transfer_from =
+                (own.leader_id.term + 1 == request.vote.leader_id.term).then_some(own);
+        }
         let response = self.raft.vote(request).await.map_err(stopped)?;
         self.vote_answer(claim.from, response).await
     }
@@ -156,7 +164,7 @@ impl Peer for PeerService {
         request: Request<Streaming<pb::AppendRequest>>,
     ) -> Result<Response<Self::StreamAppendStream>, Status> {
         let claim = Claim::of_call(request.metadata());
-        // The stream opens at once, and only its answers wait for the guard: the leader gives the opening one heartbeat interval.
+        // The stream opens at once, and only its answers wait for the guard: a leader of b992e5d gives the opening one heartbeat interval.
         let answers = answer_appends(self.raft.clone(), self.guard().clone(), claim, request.into_inner());
         Ok(Response::new(futures::stream::once(answers).try_flatten().boxed()))
     }
@@ -269,7 +277,7 @@ async fn answer_appends(
     });
     let answers = raft.stream_append(requests).map(move |result| {
         guard.refuse_if_quarantined()?;
-        Ok(wire::append_result_to(&result.map_err(stopped)?))
+        Ok(wire::append_result_to(&result.map_err(stopped)?.map_err(Into::into)))
     });
     Ok(answers.boxed())
 }

@@ -27,6 +27,7 @@ use tonic::{Code, Request, Status};
 use super::addresses::Addresses;
 use super::coalesce::Followers;
 use super::confirmations::Confirmations;
+use super::election::LongestLog;
 use super::peer_traffic::Outbound;
 use super::rollback::guard::Guard;
 use super::tunnel::Tunnels;
@@ -80,12 +81,13 @@ struct Inner {
     table: watch::Receiver<Arc<MemberTable>>,
     addresses: Addresses,
     dialer: Dialer,
-    /// A silent connection is given up after twice this, unless it sends a snapshot.
+    /// A silent connection is given up after this and [`Peers::ping_timeout`], unless it sends a snapshot.
     ping_interval: Duration,
     channels: Mutex<BTreeMap<(Lane, String), PeerChannel>>,
     metrics: PeerMetrics,
     confirmations: Confirmations,
     followers: Arc<Followers>,
+    longest_log: LongestLog,
     tunnels: Tunnels,
 }
 
@@ -119,6 +121,7 @@ impl Peers {
             metrics,
             confirmations,
             followers,
+            longest_log: LongestLog::default(),
             tunnels: Tunnels::default(),
         };
         Peers { inner: Arc::new(inner), own_url: None, guard: Guard::default() }
@@ -182,6 +185,10 @@ impl Peers {
         &self.inner.followers
     }
 
+    pub(super) fn longest_log(&self) -> &LongestLog {
+        &self.inner.longest_log
+    }
+
     pub(super) fn tunnels(&self) -> &Tunnels {
         &self.inner.tunnels
     }
@@ -202,12 +209,11 @@ impl Peers {
         let endpoint = Endpoint::from_static("http://tunnel")
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES);
-        let interval = self.inner.ping_interval;
         match self.inner.dialer {
             Dialer::Machine(_) => endpoint
                 .connect_timeout(PEER_CONNECT_TIMEOUT)
-                .http2_keep_alive_interval(interval)
-                .keep_alive_timeout(interval),
+                .http2_keep_alive_interval(self.inner.ping_interval)
+                .keep_alive_timeout(self.ping_timeout()),
             Dialer::Simulated(_) => endpoint,
         }
     }
@@ -227,6 +233,11 @@ impl Peers {
             connector.secure(&url, tunnel).await
         }
         .boxed()
+    }
+
+    /// Long enough for a round trip in which TCP repeats a lost packet.
+    fn ping_timeout(&self) -> Duration {
+        3 * self.inner.ping_interval
     }
 
     fn stamp(&self, target: u64) -> Stamp {
@@ -254,7 +265,7 @@ impl Peers {
     fn connect(&self, lane: Lane, url: &str, connector: &Connector) -> Result<Channel, BadUrl> {
         let bad = |reason: String| BadUrl { url: url.to_owned(), reason };
         let ping_timeout = match lane {
-            Lane::Raft | Lane::Forward => self.inner.ping_interval,
+            Lane::Raft | Lane::Forward => self.ping_timeout(),
             Lane::Snapshot => SNAPSHOT_PING_TIMEOUT,
         };
         let target = parse_urls("peer-urls", url).map_err(|error| bad(error.to_string()))?.remove(0);

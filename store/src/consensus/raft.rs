@@ -25,6 +25,7 @@ use super::read_index::Reader;
 use super::rollback::guard::Guard;
 use super::state_machine::StateMachine;
 use super::types::{LeaderId, LogId, TypeConfig};
+use super::write_clock::WriteClock;
 use super::{
     Answer, Consensus, Leadership, MemberNode, Members, PeerView, Progress, Reconfiguration, Routes, heir,
 };
@@ -51,6 +52,7 @@ pub(super) struct Inner {
     pub election_timeout: Duration,
     pub next_request_id: AtomicU64,
     pub metrics: Arc<Metrics>,
+    pub writes: WriteClock,
     pub stamp: LeaderStamp,
     pub stopped: CancellationToken,
     /// Cancelled once this member knows that it was removed.
@@ -236,6 +238,10 @@ impl Consensus for RaftConsensus {
 
     fn metrics(&self) -> &Metrics {
         &self.inner.metrics
+    }
+
+    fn sync_time(&self) -> Duration {
+        self.inner.writes.recent().shortest()
     }
 
     fn stopped(&self) -> &CancellationToken {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use balsa_wire::store::ReadIndexRequest;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::RaftError;
+use openraft::raft::linearizable_read::LinearizerOption;
 use openraft::{ReadPolicy, ServerState};
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
@@ -109,10 +110,13 @@ pub async fn confirmed_index(raft: &Raft, routes: &Routes) -> Result<u64, Error>
     let round = confirmations.begin_round();
     let read_at = read_log_id(raft).await?;
     let confirmed = until_confirmed(raft, confirmations, Sent { term: read_at.leader_id.term, round });
-    // Raft waits as long for its own confirmation.
-    let patience = Duration::from_millis(raft.config().election_timeout_max);
-    tokio::time::timeout(patience, confirmed).await.unwrap_or(Err(Error::NotLeader))?;
+    tokio::time::timeout(round_patience(raft), confirmed).await.unwrap_or(Err(Error::NotLeader))?;
     Ok(read_at.index)
+}
+
+/// A round's heartbeat waits for the one in flight, and each may take a lease.
+fn round_patience(raft: &Raft) -> Duration {
+    2 * Duration::from_millis(raft.config().election_timeout_max)
 }
 
 #[deprecated(note = "late answers can make this confirm a replaced leader: use `Consensus::submit_read`")]
@@ -122,7 +126,8 @@ pub async fn confirm(raft: &Raft) -> Result<u64, Error> {
 
 /// Makes raft send heartbeats, and returns an entry of this leader's term that is no older than any committed one.
 async fn read_log_id(raft: &Raft) -> Result<LogId, Error> {
-    match raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
+    let option = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(round_patience(raft));
+    match raft.get_read_linearizer(option).await {
         Ok(linearizer) => Ok(*linearizer.read_log_id().log_id()),
         Err(RaftError::APIError(_)) => Err(Error::NotLeader),
         Err(RaftError::Fatal(_)) => Err(Error::Stopped),

@@ -16,6 +16,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::addresses::Addresses;
+use super::election::ElectionTimer;
 use super::hand_over::HandOver;
 use super::leader_stamp::LeaderStamp;
 use super::leadership::{Herald, Silence};
@@ -181,7 +182,8 @@ pub(crate) async fn start_guarded(
     let state = apply_thread::applied_state(&applier).map_err(StartError::AppliedPosition)?;
     check_whole(&mut log, state.last_applied).await?;
     log.note_votes_in(peers.confirmations().clone());
-    let writing = log.write_clock();
+    log.limit_wait_for_purges(settings.heartbeat_interval);
+    let writes = log.write_clock();
     let (applied_sender, applied) = watch::channel(state.last_applied.map_or(0, |log_id| log_id.index));
     let apply = apply_thread::spawn(applier, applied_sender).map_err(StartError::Thread)?;
     let state_machine = StateMachine::new(apply, state, snapshots.clone())
@@ -216,13 +218,22 @@ pub(crate) async fn start_guarded(
         leadership: leadership_sender,
         members: members_sender,
         metrics: metrics.clone(),
-        hand_over: HandOver::new(raft.clone(), writing, settings.election_timeout)
+        hand_over: HandOver::new(raft.clone(), writes.clone(), settings.election_timeout)
             .sparing_witnesses(settings.table.clone()),
         election_timeout: settings.election_timeout,
         silence: Silence::default(),
         stopped: stopped.clone(),
     };
     tracker.spawn_boxed(herald.run(shutdown.clone()));
+    let elections = ElectionTimer {
+        raft: raft.clone(),
+        writes: writes.clone(),
+        longest_log: routes.peers.longest_log().clone(),
+        election_timeout: settings.election_timeout,
+        pre_vote: settings.pre_vote,
+        is_witness: settings.is_witness,
+    };
+    tracker.spawn_boxed(elections.run(shutdown.clone()));
     let retention = Retention {
         raft: raft.clone(),
         log: log_index,
@@ -269,6 +280,7 @@ pub(crate) async fn start_guarded(
         election_timeout: settings.election_timeout,
         next_request_id: AtomicU64::new(1),
         metrics: metrics.clone(),
+        writes,
         stamp,
         stopped,
         removed: settings.removed,
@@ -327,26 +339,20 @@ pub async fn bootstrap(started: &Started, members: InitialMembers) -> Result<(),
     }
 }
 
-/// A follower waits for the old leader's lease to end, and then for half a lease to a whole one. The lease is two thirds of the
-/// election timeout, so an election begins after 1 to 1.33 timeouts of silence. That is never earlier than in etcd, and it ends
-/// well within 1.5.
 fn raft_config(settings: &Settings) -> Result<RaftConfig, openraft::ConfigError> {
     let ms = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
-    let election_ms = ms(settings.election_timeout);
+    // A follower refuses votes for this long after it heard its leader, so it must end before the first election begins.
+    // A leader takes writes for this long after it sent a message that a majority answered, so it bounds the round trip.
+    let lease_ms = ms(settings.election_timeout * 9 / 10);
     let config = RaftConfig {
         cluster_name: format!("{:x}", settings.cluster_id),
         heartbeat_interval: ms(settings.heartbeat_interval),
         heartbeat_min_interval: Some(0),
-        // A witness waits almost the whole lease, so that a full member usually stands first.
-        election_timeout_min: if settings.is_witness {
-            election_ms * 2 / 3 * 9 / 10
-        } else {
-            election_ms / 3
-        },
-        election_timeout_max: election_ms * 2 / 3,
-        // The earliest that openraft allows: a lease and an election must fit in between.
-        quorum_loss_probe_interval: Some(2 * election_ms),
-        enable_pre_vote: Some(settings.pre_vote),
+        // `election` starts the elections.
+        enable_elect: false,
+        election_timeout_max: lease_ms,
+        // What is left of its meaning: the target of a transfer waits this long for its log's sync.
+        election_timeout_min: lease_ms.saturating_sub(1),
         install_snapshot_timeout: ms(limits::SNAPSHOT_TIMEOUT),
         max_payload_entries: limits::MAX_APPEND_ENTRIES,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(settings.snapshot_count),
@@ -355,8 +361,7 @@ fn raft_config(settings: &Settings) -> Result<RaftConfig, openraft::ConfigError>
         // Commands are batched before raft sees them, so waiting gains nothing. Followers get an entry while the leader still
         // syncs it.
         broadcast_submitted_on_append: Some(true),
-        // After a power cut, followers may hold entries that this member has lost. If it led again in its old term, it would
-        // write different entries under the same log ids.
+        // A former leader would stand at its start without a pre-vote, and depose its successor.
         enable_leader_restore: Some(false),
         ..RaftConfig::default()
     };

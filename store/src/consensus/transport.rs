@@ -3,6 +3,7 @@
 //! Appends are pipelined: one stream carries them as fast as they are made, and the answers come back in order. Lone ones,
 //! such as the heartbeats behind each round of reads, follow one another on a stream that stays open ([`LoneAppends`]).
 //! A call that fails is reported as such, never as a grant: a lone member must not win a pre-vote.
+//! Raft's deadlines are ignored, because they are only its intervals. A late answer still counts, and pings find a dead connection.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -15,8 +16,8 @@ use futures::{FutureExt, Stream, StreamExt};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetworkFactory};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError, StreamAppendResult,
-    TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, SnapshotResponse, TransferLeaderError, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RPCTypes, RaftNetworkV2, Snapshot};
 use tokio::sync::mpsc;
@@ -31,14 +32,14 @@ use super::peers::{Client, Lane, Peers, says_removed};
 use super::rollback::guard::{Claim, Guard};
 use super::snapshot::SnapshotFiles;
 use super::transfers::Transfers;
-use super::types::{LeaderId, TypeConfig, Vote};
+use super::types::{LeaderId, Membership, TypeConfig, Vote};
 use super::{MemberNode, snapshot_stream, wire};
 use crate::limits::{APPEND_ANSWER_TIMEOUT, SNAPSHOT_RETRY};
 use crate::metrics::peers::PeerCounts;
 
-type RaftSnapshot = Snapshot<LeaderId, u64, MemberNode, SnapshotFiles>;
+type RaftSnapshot = Snapshot<LeaderId, Membership, SnapshotFiles>;
 type RpcError = RPCError<TypeConfig>;
-type AppendResult = Result<StreamAppendResult<TypeConfig>, RpcError>;
+type AppendResult = Result<openraft::raft::AppendResult<TypeConfig>, RpcError>;
 
 /// Makes a [`Link`] per member and purpose.
 pub struct Network {
@@ -93,19 +94,36 @@ pub(super) struct LoneAppends {
 }
 
 impl LoneAppends {
-    pub async fn open(mut client: Client, guard: &Guard, target: u64) -> Result<Self, Status> {
+    pub async fn open(client: Client, guard: &Guard, target: u64) -> Result<Self, Status> {
+        Self::open_with(None, client, guard, target).await
+    }
+
+    /// `first` leaves with the call, which saves a round trip.
+    async fn open_with(
+        first: Option<pb::AppendRequest>,
+        mut client: Client,
+        guard: &Guard,
+        target: u64,
+    ) -> Result<Self, Status> {
         let metadata = guard.metadata_for(target).await?;
         let (requests, receiver) = mpsc::channel(1);
-        let answers =
-            client.stream_append(call_with(metadata, ReceiverStream::new(receiver))).await?.into_inner();
+        let outgoing = futures::stream::iter(first).chain(ReceiverStream::new(receiver));
+        let answers = client.stream_append(call_with(metadata, outgoing)).await?.into_inner();
         Ok(LoneAppends { requests, answers })
     }
 
     pub async fn ask(&mut self, request: pb::AppendRequest) -> Result<pb::AppendResponse, Status> {
-        let ended = || Status::unavailable("the stream of appends ended");
-        self.requests.send(request).await.map_err(|_| ended())?;
-        self.answers.message().await?.ok_or_else(ended)
+        self.requests.send(request).await.map_err(|_| stream_ended())?;
+        self.answer().await
     }
+
+    async fn answer(&mut self) -> Result<pb::AppendResponse, Status> {
+        self.answers.message().await?.ok_or_else(stream_ended)
+    }
+}
+
+fn stream_ended() -> Status {
+    Status::unavailable("the stream of appends ended")
 }
 
 impl Link {
@@ -133,11 +151,7 @@ impl Link {
     }
 
     /// Sends on the kept stream, or on a new one if that is missing or broken. Raft tolerates a duplicate append.
-    async fn append_alone(
-        &mut self,
-        request: AppendEntriesRequest<TypeConfig>,
-        ttl: Duration,
-    ) -> AppendResult {
+    async fn append_alone(&mut self, request: AppendEntriesRequest<TypeConfig>) -> AppendResult {
         self.peers.confirmations().note_commit(request.leader_commit);
         self.peers.guard().note_commit(request.vote.leader_id, request.leader_commit);
         let sent = self.peers.confirmations().sending(request.vote.leader_id.term);
@@ -150,10 +164,11 @@ impl Link {
                 return Ok((answer, kept));
             }
             let client = self.client(Lane::Raft).map_err(|error| Status::unavailable(error.to_string()))?;
-            let mut fresh = LoneAppends::open(client, self.peers.guard(), self.target).await?;
-            Ok((fresh.ask(request).await?, fresh))
+            let mut fresh =
+                LoneAppends::open_with(Some(request), client, self.peers.guard(), self.target).await?;
+            Ok((fresh.answer().await?, fresh))
         };
-        let (answer, open) = self.bounded(RPCTypes::AppendEntries, ttl, exchange).await?;
+        let (answer, open) = self.bounded(RPCTypes::AppendEntries, exchange).await?;
         let answer = append_answer(Ok(answer));
         self.note_answer(&answer, sent);
         // The other side ends a stream with its first refusal.
@@ -164,7 +179,6 @@ impl Link {
     async fn probe(&self) -> Result<(), RpcError> {
         self.bounded(
             RPCTypes::AppendEntries,
-            APPEND_ANSWER_TIMEOUT,
             LoneAppends::open(self.client(Lane::Snapshot)?, self.peers.guard(), self.target),
         )
         .await
@@ -173,7 +187,7 @@ impl Link {
 
     /// A conflict confirms the leader too: the member checks the vote before the log.
     fn note_answer(&self, answer: &AppendResult, sent: Sent) {
-        if matches!(answer, Ok(Ok(_) | Err(StreamAppendError::Conflict(_)))) {
+        if matches!(answer, Ok(Ok(_) | Err(AppendError::Conflict { .. }))) {
             self.peers.confirmations().note_answer(self.target, sent);
         }
         // A member that matches nothing yet has promised nothing, so it may still start again on an empty disk.
@@ -186,9 +200,9 @@ impl Link {
     async fn bounded<T>(
         &self,
         action: RPCTypes,
-        timeout: Duration,
         call: impl Future<Output = Result<T, Status>>,
     ) -> Result<T, RpcError> {
+        let timeout = APPEND_ANSWER_TIMEOUT;
         match tokio::time::timeout(timeout, call).await {
             Ok(answer) => self.noted(answer),
             Err(_) => {
@@ -222,15 +236,15 @@ impl RaftNetworkV2<TypeConfig> for Link {
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
-        option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
-        self.append_alone(request, option.hard_ttl()).await.map(AppendEntriesResponse::from)
+        _: RPCOption,
+    ) -> AppendResult {
+        self.append_alone(request).await
     }
 
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
-        option: RPCOption,
+        _: RPCOption,
     ) -> BoxFuture<'s, Result<BoxStream<'s, AppendResult>, RpcError>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
@@ -242,7 +256,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
             // One poll tells the two apart: a heartbeat's stream has already ended, and a replication stream has not.
             let second = input.next().now_or_never();
             if let Some(None) = second {
-                let answer = self.append_alone(first, option.hard_ttl()).await;
+                let answer = self.append_alone(first).await;
                 return Ok(futures::stream::iter([answer]).boxed());
             }
             let mut client = self.client(Lane::Raft)?;
@@ -264,7 +278,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
                     wire::append_to(&request)
                 }),
             ));
-            let answers = self.bounded(RPCTypes::AppendEntries, option.hard_ttl(), call).await?.into_inner();
+            let answers = self.bounded(RPCTypes::AppendEntries, call).await?.into_inner();
             let answers = end_overdue(answers, unanswered, APPEND_ANSWER_TIMEOUT).map(append_answer);
             let noted = answers.inspect(move |answer| {
                 if let Ok(Ok(matched)) = answer {
@@ -282,12 +296,13 @@ impl RaftNetworkV2<TypeConfig> for Link {
     async fn vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let mut client = self.client(Lane::Raft)?;
         let call = client.vote(call_with(self.metadata().await?, wire::vote_request_to(&request)));
-        let answer = self.bounded(RPCTypes::Vote, option.hard_ttl(), call).await?;
+        let answer = self.bounded(RPCTypes::Vote, call).await?;
         let response = self.checked_vote(answer).await?;
+        self.peers.longest_log().note(response.last_log_id);
         // Before its first leader a cluster has nothing to lose, and no majority that could replace a member.
         let has_formed = request.last_log_id.is_some_and(|last| last.index > 0);
         if response.vote_granted && has_formed {
@@ -299,11 +314,11 @@ impl RaftNetworkV2<TypeConfig> for Link {
     async fn pre_vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let mut client = self.client(Lane::Raft)?;
         let call = client.pre_vote(call_with(self.metadata().await?, wire::vote_request_to(&request)));
-        let answer = self.bounded(RPCTypes::Vote, option.hard_ttl(), call).await?;
+        let answer = self.bounded(RPCTypes::Vote, call).await?;
         self.checked_vote(answer).await
     }
 
@@ -379,11 +394,11 @@ impl RaftNetworkV2<TypeConfig> for Link {
     async fn transfer_leader(
         &mut self,
         request: TransferLeaderRequest<TypeConfig>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
         let mut client = self.client(Lane::Raft)?;
         let call = client.transfer_leader(call_with(self.metadata().await?, wire::transfer_to(&request)));
-        let response = self.bounded(RPCTypes::TransferLeader, option.hard_ttl(), call).await?.into_inner();
+        let response = self.bounded(RPCTypes::TransferLeader, call).await?.into_inner();
         if response.refused.is_empty() {
             return Ok(Ok(()));
         }
@@ -403,7 +418,7 @@ fn call_with<T>(metadata: MetadataMap, message: T) -> Request<T> {
 
 fn append_answer(answer: Result<pb::AppendResponse, Status>) -> AppendResult {
     let answer = answer.map_err(|status| rpc_error(&status))?;
-    wire::append_result_from(answer).map_err(network_error)
+    wire::append_result_from(answer).map(|result| result.map_err(Into::into)).map_err(network_error)
 }
 
 /// Unreachable makes raft wait a little before the next try; anything else is tried again at once.

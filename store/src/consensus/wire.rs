@@ -38,16 +38,13 @@ pub fn vote_request_to(request: &VoteRequest<TypeConfig>) -> pb::VoteRequest {
     pb::VoteRequest {
         vote: Some(vote_to(&request.vote)),
         last_log: request.last_log_id.as_ref().map(log_id_to),
-        leadership_transfer: request.leadership_transfer,
+        leadership_transfer: request.leadership_transfer_from.is_some(),
     }
 }
 
+/// The message does not name the leader that asked for a transfer, so the caller must add it.
 pub fn vote_request_from(request: pb::VoteRequest) -> Result<VoteRequest<TypeConfig>, WireError> {
-    Ok(VoteRequest {
-        vote: vote_from(request.vote)?,
-        last_log_id: request.last_log.map(log_id_from),
-        leadership_transfer: request.leadership_transfer,
-    })
+    Ok(VoteRequest::new(vote_from(request.vote)?, request.last_log.map(log_id_from)))
 }
 
 pub fn vote_response_to(response: &VoteResponse<TypeConfig>) -> pb::VoteResponse {

@@ -1,6 +1,7 @@
 //! `/metrics`: the member's counters and the readings of its state, under etcd's names.
 
 use crate::context::{CLUSTER_VERSION, MemberContext, SERVER_VERSION};
+use crate::maintenance::slowness;
 use crate::metrics::{Counter, Histogram, Metrics, Page, health_checks, process};
 use crate::mvcc::counts::Counts;
 use crate::watch::WatchHub;
@@ -11,6 +12,7 @@ impl Metrics {
         self.of_server(page, context);
         self.of_disk(page, context);
         facts(page, context);
+        of_slowness(page, context);
         of_keys(page, context);
         of_watches(page, hub);
         health_checks::render(page, &[&self.livez, &self.readyz]);
@@ -99,6 +101,30 @@ impl Metrics {
         let (total, in_use) = (size.total_bytes as f64, size.in_use_bytes as f64);
         page.level("etcd_mvcc_db_total_size_in_bytes", "Bytes that the state takes up", total);
         page.level("etcd_mvcc_db_total_size_in_use_in_bytes", "Bytes of live state", in_use);
+        if let Some(disk) = context.mvcc.version().backend.disk_usage() {
+            page.level(
+                "balsa_store_archive_disk_bytes",
+                "Bytes that the archive takes on disk",
+                disk.archive_bytes as f64,
+            );
+            page.level(
+                "balsa_store_disk_free_bytes",
+                "Free bytes of the disk that holds the state",
+                disk.free_bytes as f64,
+            );
+        }
+    }
+}
+
+fn of_slowness(page: &mut Page, context: &MemberContext) {
+    let name = "balsa_store_slow_seconds";
+    page.family(name, "gauge", "Time of a sync or a round trip, only while it stays slow");
+    for slow in slowness::find(context) {
+        let seconds = slow.takes.as_secs_f64();
+        match &slow.peer {
+            Some(peer) => page.sample(name, &[("part", "peer"), ("peer", peer)], seconds),
+            None => page.sample(name, &[("part", "disk")], seconds),
+        }
     }
 }
 

@@ -1,17 +1,23 @@
 //! Keeps the archive within its limits. The leader proposes a new horizon, and every member removes the records behind it.
+//! A member whose disk runs out of space proposes one too.
 
 use std::sync::{Arc, Weak};
 
+use balsa_wire::archive::Moment;
 use balsa_wire::archive::envelope::Content;
 use tokio_util::sync::CancellationToken;
 
-use crate::archive::{envelope, timeline};
+use crate::archive::{envelope, policy, timeline};
 use crate::auth::Caller;
 use crate::backend::Backend;
+use crate::backend::space::DiskUsage;
 use crate::consensus::leader_stamp::unix_ms_now;
 use crate::context::MemberContext;
 use crate::host;
-use crate::limits::{ARCHIVE_TRIM_INTERVAL, COMPACTION_PAUSE};
+use crate::limits::{
+    ARCHIVE_LEAVES_FREE_BYTES, ARCHIVE_SMALL_BYTES, ARCHIVE_TIGHT_TRIM_INTERVAL, ARCHIVE_TRIM_INTERVAL,
+    COMPACTION_PAUSE, TIGHT_DISK_BYTES,
+};
 use crate::revision::Revision;
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
@@ -20,20 +26,29 @@ struct Trimmer {
     context: MemberContext,
     /// The sweep of this state has got this far. A snapshot brings another state.
     swept: Option<(Weak<dyn Backend>, Revision)>,
+    /// The tables may hold swept records.
+    has_garbage: bool,
 }
 
 pub async fn run(context: MemberContext, shutdown: CancellationToken) {
     let mut policy = context.mvcc.watch_archive_policy();
-    let mut trimmer = Trimmer { context, swept: None };
+    let mut trimmer = Trimmer { context, swept: None, has_garbage: true };
     let work = async {
         while policy.wait_for(|policy| !policy.rules.is_empty()).await.is_ok() {
-            for result in [trimmer.propose_horizon().await, trimmer.sweep().await] {
-                if let Err(error) = result {
-                    tracing::warn!(%error, "the archive was not trimmed; trying again later");
-                }
+            let results = [
+                trimmer.propose_horizon().await,
+                trimmer.give_way().await,
+                trimmer.sweep().await,
+                trimmer.free_disk().await,
+            ];
+            let mut is_urgent = trimmer.disk_usage().is_some_and(|disk| disk.free_bytes < TIGHT_DISK_BYTES);
+            for error in results.into_iter().filter_map(Result::err) {
+                tracing::warn!(error, "the archive was not trimmed; trying again later");
+                is_urgent = false;
             }
+            let interval = if is_urgent { ARCHIVE_TIGHT_TRIM_INTERVAL } else { ARCHIVE_TRIM_INTERVAL };
             // The sender lives as long as the context.
-            let _ = policy.changed_within(ARCHIVE_TRIM_INTERVAL).await;
+            let _ = policy.changed_within(interval).await;
         }
     };
     shutdown.run_until_cancelled(work).await;
@@ -47,9 +62,59 @@ impl Trimmer {
         let (version, now_ms) = (self.context.mvcc.version(), unix_ms_now());
         let due = move || version.backend.read(|view| timeline::due_horizon(view, version.revision, now_ms));
         if let Some(horizon) = host::spawn_blocking(due).await?? {
-            self.context.consensus.propose(Caller::Server, envelope::seal(Content::Trim(horizon))).await?;
+            self.trim(horizon).await?;
         }
         Ok(())
+    }
+
+    /// The allowance is the same before and after a rewrite, so several members that lack the same space trim it only once.
+    async fn give_way(&self) -> Result<(), Failure> {
+        let Some(DiskUsage { free_bytes, archive_bytes, .. }) = self.disk_usage() else { return Ok(()) };
+        let allowed =
+            (archive_bytes + free_bytes).saturating_sub(ARCHIVE_LEAVES_FREE_BYTES).max(ARCHIVE_SMALL_BYTES);
+        // A defragmentation returns the space that it takes.
+        let is_defragmenting = self.context.consensus.metrics().defragmentations.get() > 0;
+        if archive_bytes <= allowed + ARCHIVE_SMALL_BYTES || is_defragmenting {
+            return Ok(());
+        }
+        // A tenth less, so that rewrites are rare.
+        let kept_bytes = (allowed / 10 * 9).max(ARCHIVE_SMALL_BYTES);
+        let version = self.context.mvcc.version();
+        let due = move || {
+            version.backend.read(|view| timeline::horizon_leaving(view, version.revision, kept_bytes))
+        };
+        if let Some(horizon) = host::spawn_blocking(due).await?? {
+            self.trim(horizon).await?;
+            tracing::warn!(
+                free_bytes,
+                kept_bytes,
+                "the disk is nearly full, so the oldest history was dropped"
+            );
+        }
+        Ok(())
+    }
+
+    async fn trim(&self, horizon: Moment) -> Result<(), Failure> {
+        self.context.consensus.propose(Caller::Server, envelope::seal(Content::Trim(horizon))).await?;
+        Ok(())
+    }
+
+    /// RocksDB would free the swept records only as further writes push them through its levels.
+    async fn free_disk(&mut self) -> Result<(), Failure> {
+        let Some(disk) = self.disk_usage().filter(|_| self.has_garbage) else { return Ok(()) };
+        let backend = self.context.mvcc.version().backend.clone();
+        let rewrite_if_due = move || {
+            let kept_bytes = backend.read(|view| timeline::bytes(view, &policy::load(view)?))?;
+            let tolerated = if disk.free_bytes < ARCHIVE_LEAVES_FREE_BYTES { 0 } else { kept_bytes / 2 };
+            let is_due = disk.archive_bytes > kept_bytes + tolerated + ARCHIVE_SMALL_BYTES;
+            is_due.then(|| backend.defragment_archive()).transpose()
+        };
+        self.has_garbage = host::spawn_blocking(rewrite_if_due).await??.is_none();
+        Ok(())
+    }
+
+    fn disk_usage(&self) -> Option<DiskUsage> {
+        self.context.mvcc.version().backend.disk_usage()
     }
 
     async fn sweep(&mut self) -> Result<(), Failure> {
@@ -62,6 +127,7 @@ impl Trimmer {
                 return Ok(());
             };
             self.swept = Some((state, reached));
+            self.has_garbage = true;
             tokio::time::sleep(COMPACTION_PAUSE).await;
         }
     }

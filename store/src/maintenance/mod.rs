@@ -8,3 +8,5 @@ pub(crate) mod election_recorder;
 pub mod hash;
 pub(crate) mod quiet;
 pub mod quota;
+pub(crate) mod reserve;
+pub(crate) mod slowness;

@@ -37,7 +37,7 @@ use crate::maintenance::auto_compaction;
 use crate::maintenance::corruption::CorruptionChecker;
 use crate::maintenance::defragment::Defragmenter;
 use crate::maintenance::quota::Quota;
-use crate::maintenance::{archive_trimmer, election_recorder};
+use crate::maintenance::{archive_trimmer, election_recorder, slowness};
 use crate::membership::probe::Probe;
 use crate::membership::{LeaderMembers, Rules, Steward};
 use crate::metrics::Metrics;
@@ -196,6 +196,7 @@ impl Member {
         start_maintenance(maintenance, &context, &tracker, &core);
         tracker.spawn_boxed(archive_trimmer::run(context.clone(), core.clone()));
         tracker.spawn_boxed(election_recorder::run(context.clone(), core.clone()));
+        tracker.spawn_boxed(slowness::warn(context.clone(), core.clone()));
         let rules = Rules { strict: config.strict_reconfig_check, max_learners: config.max_learners };
         let authorizer = Authorizer {
             context: context.clone(),

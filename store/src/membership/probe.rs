@@ -42,6 +42,7 @@ impl Probe {
         match peer_page::get(url, &self.connector, "/version").await {
             Ok(page) => {
                 counts.round_trip_seconds.observe(page.took.as_secs_f64());
+                counts.recent_round_trips().push(page.took);
                 counts.heard();
             }
             Err(_) => counts.lost(),

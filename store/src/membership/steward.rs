@@ -79,7 +79,7 @@ impl Steward {
         let answers: FuturesUnordered<_> = calls.collect();
         let refused =
             answers.any(|answer| std::future::ready(answer.is_err_and(|status| says_removed(&status))));
-        tokio::time::timeout(self.election_timeout / 4, refused).await.unwrap_or(false)
+        tokio::time::timeout(self.election_timeout, refused).await.unwrap_or(false)
     }
 
     /// True if it may be worth looking for the next one at once.

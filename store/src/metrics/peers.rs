@@ -1,14 +1,16 @@
 //! The traffic with each other member: `etcd_network_*`, by its id.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use parking_lot::RwLock;
 
 use super::instrument::{Counter, Gauge, Histogram};
 use super::page::Page;
+use super::recent::Recent;
+use crate::limits::SLOW_PEER_SAMPLES;
 
 /// The counts of every member that this one has talked to. Cheap to clone.
 #[derive(Debug, Clone, Default)]
@@ -26,6 +28,7 @@ pub struct PeerCounts {
     pub round_trip_seconds: Histogram,
     pub snapshots_out: Snapshots,
     pub snapshots_in: Snapshots,
+    recent_round_trips: Mutex<Recent<SLOW_PEER_SAMPLES>>,
     is_active: AtomicBool,
     disconnects: Counter,
 }
@@ -70,9 +73,14 @@ impl PeerCounts {
             round_trip_seconds: Histogram::exponential(0.0001, 2.0, 16),
             snapshots_out: Snapshots::new(),
             snapshots_in: Snapshots::new(),
+            recent_round_trips: Mutex::default(),
             is_active: AtomicBool::new(false),
             disconnects: Counter::default(),
         }
+    }
+
+    pub(crate) fn recent_round_trips(&self) -> MutexGuard<'_, Recent<SLOW_PEER_SAMPLES>> {
+        self.recent_round_trips.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// It answered.

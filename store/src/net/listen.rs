@@ -37,7 +37,9 @@ use super::cork::corked;
 use super::credentials::{self, CommonName, Connection};
 use super::tls::{Inbound, check_origin};
 use crate::config::{Address, Serving, Url};
-use crate::limits::{CONNECTION_WINDOW_BYTES, DRAIN_TIMEOUT, STREAM_WINDOW_BYTES, TLS_HANDSHAKE_TIMEOUT};
+use crate::limits::{
+    CONNECTION_WINDOW_BYTES, DRAIN_TIMEOUT, MAX_CANCELLED_CALLS, STREAM_WINDOW_BYTES, TLS_HANDSHAKE_TIMEOUT,
+};
 
 #[derive(Debug, thiserror::Error)]
 #[error("{url} cannot be listened on")]
@@ -292,6 +294,7 @@ fn builder(serving: &Serving, calls: Calls) -> Builder<Calls> {
         .timer(TokioTimer::new())
         .auto_date_header(false)
         .max_concurrent_streams(serving.max_concurrent_streams)
+        .max_pending_accept_reset_streams(MAX_CANCELLED_CALLS)
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .keep_alive_interval(serving.ping_interval)

@@ -7,9 +7,9 @@ use std::io::{Seek, Write};
 
 use super::FileError;
 use super::writer::BoltWriter;
+use crate::archive;
 use crate::backend::{ARCHIVE_START, Column, View};
 use crate::limits::ARCHIVE_PAGE_RECORDS;
-use crate::mvcc::load;
 
 /// A `Snapshot` request with this metadata asks for the archive. A member that knows it repeats it in the response.
 pub const METADATA: &str = "balsa-with-history";
@@ -25,16 +25,19 @@ pub(super) fn export<W: Write + Seek>(
     wanted: impl Fn() -> bool,
 ) -> Result<(), FileError> {
     let (mut cursor, mut written) = (view.cursor(Column::Meta, ARCHIVE_START, &[]), 0);
+    let newest = archive::newest(view)?;
     cursor.seek(ARCHIVE_START)?;
     if cursor.item().is_some() {
-        file.bucket(&bucket(load::number(view, load::REVISION)?.unwrap_or(0))).map_err(FileError::Write)?;
+        file.bucket(&bucket(newest.main)).map_err(FileError::Write)?;
     }
     while let Some((key, value)) = cursor.item() {
         if written % ARCHIVE_PAGE_RECORDS == 0 && !wanted() {
             return Err(FileError::Unwanted);
         }
         written += 1;
-        file.put(key, value).map_err(FileError::Write)?;
+        if archive::revision_in(key).is_none_or(|at| at <= newest) {
+            file.put(key, value).map_err(FileError::Write)?;
+        }
         cursor.next()?;
     }
     Ok(())

@@ -106,7 +106,9 @@ impl Exchange {
             .expect("the path and the header are constants");
         self.write_report(request.headers_mut());
         let call = channel.oneshot(request).map(|answer| Some(answer.ok()?.into_parts().0.headers)).boxed();
-        let Ok(Some(headers)) = timeout(self.election_timeout.min(PEER_PAGE_TIMEOUT), call).await else {
+        // With a new connection, this takes three round trips.
+        let patience = (2 * self.election_timeout).min(PEER_PAGE_TIMEOUT);
+        let Ok(Some(headers)) = timeout(patience, call).await else {
             return false;
         };
         match Status::from_header_map(&headers).map(|status| status.code()) {

@@ -2,11 +2,13 @@
 //!
 //! The file has one padded line for each member, `CHECKSUM ID=MARK`, and is overwritten in place. A mark stays true for ever, so
 //! an old line is harmless, and a torn one is skipped. A killed process loses the news of at most [`MARK_WRITE_INTERVAL`], and a
-//! power cut those of [`MARK_SYNC_INTERVAL`]. The file has a folder of its own, because older versions ignore unknown folders.
+//! power cut those of [`MARK_SYNC_INTERVAL`], or more on a slow disk.
+//! The file has a folder of its own, because older versions ignore unknown folders.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -15,7 +17,7 @@ use super::guard::Guard;
 use super::mark::{self, Marks};
 use crate::consensus::wal::{Disk, LogFile};
 use crate::host;
-use crate::limits::{MARK_SYNC_INTERVAL, MARK_WRITE_INTERVAL};
+use crate::limits::{MARK_SYNC_INTERVAL, MARK_SYNC_SPACING, MARK_WRITE_INTERVAL};
 
 const FOLDER: &str = "peers";
 const FILE: &str = "marks";
@@ -72,10 +74,14 @@ impl MarkFile {
 
     async fn follow(&self, guard: &Guard) {
         let mut has_warned = false;
+        let mut interval = MARK_SYNC_INTERVAL;
         loop {
             guard.changed().await;
-            match self.save_until_synced(guard).await {
-                Ok(()) => has_warned = false,
+            match self.save_until_synced(guard, interval).await {
+                Ok(took) => {
+                    has_warned = false;
+                    interval = (MARK_SYNC_SPACING * took.min(MARK_SYNC_INTERVAL)).max(MARK_SYNC_INTERVAL);
+                }
                 Err(error) => {
                     if !std::mem::replace(&mut has_warned, true) {
                         tracing::warn!(%error, "the marks of the other members cannot be saved");
@@ -86,14 +92,15 @@ impl MarkFile {
         }
     }
 
-    /// Writes a change at once, and the following ones with pauses, until the sync is due.
-    async fn save_until_synced(&self, guard: &Guard) -> io::Result<()> {
-        let sync_at = Instant::now() + MARK_SYNC_INTERVAL;
+    /// Writes a change at once, and the following ones with pauses, until the sync is due. Returns how long that took.
+    async fn save_until_synced(&self, guard: &Guard, interval: Duration) -> io::Result<Duration> {
+        let sync_at = Instant::now() + interval;
         loop {
             self.save(&guard.marks(), Durability::Written).await?;
             sleep(MARK_WRITE_INTERVAL).await;
             if Instant::now() >= sync_at || timeout_at(sync_at, guard.changed()).await.is_err() {
-                return self.save(&guard.marks(), Durability::Synced).await;
+                let began = Instant::now();
+                return self.save(&guard.marks(), Durability::Synced).await.map(|()| began.elapsed());
             }
         }
     }

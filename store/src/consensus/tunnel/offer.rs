@@ -20,7 +20,9 @@ use tower::{Service, ServiceExt};
 use super::{CONTENT_TYPE, PATH, reader, writer};
 use crate::consensus::Routes;
 use crate::consensus::peer_traffic::Inbound;
-use crate::limits::{CONNECTION_WINDOW_BYTES, STREAM_WINDOW_BYTES, TUNNEL_OLDER_MEMBER_INTERVAL};
+use crate::limits::{
+    CONNECTION_WINDOW_BYTES, MAX_CANCELLED_CALLS, STREAM_WINDOW_BYTES, TUNNEL_OLDER_MEMBER_INTERVAL,
+};
 use crate::net::{listen, tls};
 
 /// A member that can be reached again is noticed within this part of an election timeout.
@@ -81,7 +83,7 @@ impl TunnelOffers {
         let closed = CancellationToken::new();
         let _close = closed.clone().drop_guard();
         let (writer, outgoing) = writer(&closed);
-        let opened = tokio::time::timeout(self.election_timeout, self.open(member, outgoing)).await;
+        let opened = tokio::time::timeout(2 * self.election_timeout, self.open(member, outgoing)).await;
         match opened {
             Ok(Ok(incoming)) => {
                 tunnels.mark_reachable(member);
@@ -127,6 +129,7 @@ impl TunnelOffers {
         let service = hyper::service::service_fn(move |request| answer(services.clone(), request));
         let connection = http2::Builder::new(TokioExecutor::new())
             .max_concurrent_streams(None)
+            .max_pending_accept_reset_streams(MAX_CANCELLED_CALLS)
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .auto_date_header(false)

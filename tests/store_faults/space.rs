@@ -1,0 +1,207 @@
+//! A member on a small disk, and deletions that are larger than its memory should be.
+
+use std::fs::{self, File};
+use std::process::Command;
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use balsa_lab::workloads::wire;
+use balsa_lab::{eventually, usage};
+use balsa_wire::archive::archive_client::ArchiveClient;
+use balsa_wire::archive::{ConfigureRequest, Keep, RangeAtRequest, Rule};
+use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
+use balsa_wire::etcd::etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequest};
+use nix::fcntl::{FallocateFlags, fallocate};
+use nix::mount::{MntFlags, MsFlags, mount, umount2};
+use nix::sys::statvfs::statvfs;
+use rand::rngs::SmallRng;
+use rand::{Rng, SeedableRng};
+
+use crate::alone::{Place, ending};
+use crate::load;
+
+const MIB: u64 = 1 << 20;
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// A place whose data directory is a file system of its own.
+struct Disk(Place);
+
+impl Disk {
+    fn of_mib(size: u64) -> Result<Self> {
+        let place = Place::new()?;
+        fs::create_dir(place.data_dir())?;
+        mount(
+            Some("none"),
+            &place.data_dir(),
+            Some("tmpfs"),
+            MsFlags::empty(),
+            Some(&*format!("size={size}m")),
+        )?;
+        Ok(Self(place))
+    }
+
+    fn free_bytes(&self) -> Result<u64> {
+        let blocks = statvfs(&self.0.data_dir())?;
+        Ok(blocks.blocks_free() * blocks.fragment_size())
+    }
+
+    /// Lets another program's file take the rest.
+    fn leave_mib(&self, left: u64) -> Result<()> {
+        let file = File::options().append(true).create(true).open(self.0.data_dir().join("other"))?;
+        let size = file.metadata()?.len() + self.free_bytes()? - left * MIB;
+        Ok(fallocate(file, FallocateFlags::empty(), 0, size.cast_signed())?)
+    }
+}
+
+impl Drop for Disk {
+    fn drop(&mut self) {
+        umount2(&self.0.data_dir(), MntFlags::MNT_DETACH).ok();
+    }
+}
+
+#[test]
+fn the_archive_gives_way_when_the_disk_fills_and_a_lower_limit_frees_the_rest() -> Result<()> {
+    let disk = Disk::of_mib(1000)?;
+    let place = &disk.0;
+    let mut member = place.start_serving(&mut place.member(&["--log-level=info"]))?;
+    keep_history(place, 0)?;
+    let revision = fill(place, 150)?;
+    delete_and_compact(place)?;
+    load::defragment(&place.endpoint())?;
+    let newer = fill(place, 40)?;
+    delete_and_compact(place)?;
+    load::defragment(&place.endpoint())?;
+    ensure!(archive_bytes(place)? > 190 * MIB && value_at(place, 7, revision)? == value(7));
+
+    disk.leave_mib(150)?;
+
+    member.wait_for_log("the oldest history was dropped", PATIENCE)?;
+    eventually("the space is back", PATIENCE, || {
+        ensure!(disk.free_bytes()? > 256 * MIB);
+        Ok(())
+    })?;
+    ensure!(value_at(place, 7, revision).is_err() && value_at(place, 7, newer)? == value(7));
+    keep_history(place, MIB)?;
+    eventually("the archive's tables are gone", PATIENCE, || {
+        ensure!(archive_bytes(place)? < 2 * MIB);
+        Ok(())
+    })
+}
+
+#[test]
+fn a_member_on_a_full_disk_refuses_to_defragment_and_is_shrunk_with_its_reserve() -> Result<()> {
+    let disk = Disk::of_mib(1000)?;
+    let place = &disk.0;
+    let mut member = place.start_serving(&mut place.member(&["--log-level=info"]))?;
+    fill(place, 100)?;
+    load::defragment(&place.endpoint())?;
+
+    disk.leave_mib(60)?;
+    let refusal = format!("{:#}", load::defragment(&place.endpoint()).expect_err("there is no room"));
+    ensure!(refusal.contains("no space: it needs"), "{refusal}");
+    load::put(&place.endpoint(), "kept", "yes")?;
+
+    member.kill_nine()?;
+    disk.leave_mib(0)?;
+    let reserve = place.data_dir().join("member/reserved-space");
+    let (status, log) = ending(&mut place.member(&["--log-level=info"]))?;
+    ensure!(!status.success() && log.contains(&format!("delete {}", reserve.display())), "{log}");
+    fs::remove_file(&reserve)?;
+    fs::remove_file(place.path("output"))?;
+
+    let _member = place.start_serving(&mut place.member(&["--log-level=info"]))?;
+    delete_and_compact(place)?;
+    load::defragment(&place.endpoint())?;
+    ensure!(disk.free_bytes()? > 100 * MIB);
+    ensure!(load::get(&place.endpoint(), "kept")?.as_deref() == Some("yes"));
+    Ok(())
+}
+
+#[test]
+fn archiving_a_large_deletion_takes_less_memory_than_its_values() -> Result<()> {
+    const DELETED_MIB: u64 = 200;
+    let disk = Disk::of_mib(2000)?;
+    let place = &disk.0;
+    let member = place.start_serving(&mut place.member(&["--log-level=info"]))?;
+    keep_history(place, 0)?;
+    let revision = fill(place, DELETED_MIB)?;
+    usage::forget_peak(member.pid())?;
+    let before = usage::resident_mib(member.pid());
+
+    delete_and_compact(place)?;
+
+    let grown = usage::peak_mib(member.pid()) - before;
+    ensure!(grown < DELETED_MIB as f64, "memory grew by {grown} MiB");
+    for number in [0, DELETED_MIB - 1] {
+        ensure!(value_at(place, number, revision)? == value(number));
+    }
+    Ok(())
+}
+
+/// One MiB that does not compress. Each value is compressed alone, so they may resemble each other.
+fn value(number: u64) -> Vec<u8> {
+    static NOISE: LazyLock<Vec<u8>> = LazyLock::new(|| {
+        let mut noise = vec![0; MIB as usize];
+        SmallRng::seed_from_u64(1).fill_bytes(&mut noise);
+        noise
+    });
+    [&number.to_be_bytes(), NOISE.as_slice()].concat()
+}
+
+fn key(number: u64) -> String {
+    format!("/big/{number:03}")
+}
+
+/// Returns the last revision.
+fn fill(place: &Place, mib: u64) -> Result<i64> {
+    load::run(async {
+        let mut kv = KvClient::new(load::connect(&place.endpoint()));
+        let mut revision = 0;
+        for number in 0..mib {
+            let put =
+                PutRequest { key: key(number).into(), value: value(number).into(), ..Default::default() };
+            revision = kv.put(put).await?.into_inner().header.context("a header")?.revision;
+        }
+        Ok(revision)
+    })
+}
+
+fn delete_and_compact(place: &Place) -> Result<()> {
+    let delete = DeleteRangeRequest { range_end: "/big0".into(), ..wire::delete("/big/") };
+    let kv = || KvClient::new(load::connect(&place.endpoint()));
+    // On a busy machine it may outlast one request.
+    eventually("the deletion", PATIENCE, || {
+        Ok(load::run(async { kv().delete_range(delete.clone()).await })?)
+    })?;
+    let revision = load::put(&place.endpoint(), "compacted", "")?;
+    load::run(async { kv().compact(CompactionRequest { revision, physical: true }).await })?;
+    Ok(())
+}
+
+/// A limit of 0 is the default.
+fn keep_history(place: &Place, max_bytes: u64) -> Result<()> {
+    let rules = vec![Rule { keep: Keep::Versions.into(), ..Rule::default() }];
+    let request = ConfigureRequest { rules, max_bytes, ..Default::default() };
+    eventually("the cluster version allows the archive", PATIENCE, || {
+        load::run(async {
+            ArchiveClient::new(load::connect(&place.endpoint())).configure(request.clone()).await
+        })?;
+        Ok(())
+    })
+}
+
+fn value_at(place: &Place, number: u64, revision: i64) -> Result<Vec<u8>> {
+    let request = RangeAtRequest { key: key(number).into(), revision, ..Default::default() };
+    let page =
+        load::run(async { ArchiveClient::new(load::connect(&place.endpoint())).range_at(request).await })?;
+    Ok(page.into_inner().kvs.first().context("the key existed")?.value.to_vec())
+}
+
+fn archive_bytes(place: &Place) -> Result<u64> {
+    let page = balsa_lab::process::output(
+        Command::new("curl").args(["-sf", "--noproxy", "*"]).arg(place.endpoint() + "/metrics"),
+    )?;
+    let value = page.lines().find_map(|line| line.strip_prefix("balsa_store_archive_disk_bytes "));
+    Ok(value.context("the metric is missing")?.parse::<f64>()? as u64)
+}
