@@ -225,6 +225,45 @@ fn a_violation_leaves_a_folder_and_the_command_that_plays_it_again() {
     assert!(!read("trace.txt").is_empty() && !read("schedule.txt").is_empty());
 }
 
+mod slow {
+    use balsa_chaos_tests::sim::slow::{Conditions, run};
+
+    /// The longest wait for a leader, and one repeated election.
+    const FAST_FAILOVER_MAX_MS: u64 = 2_100;
+
+    fn check(conditions: Conditions) {
+        let took_ms = run(conditions, super::paused).expect("progress");
+        println!("{conditions:?}: a new leader after {took_ms} ms");
+        // An election takes two round trips and three syncs.
+        let limit_ms = FAST_FAILOVER_MAX_MS + 2 * (2 * conditions.round_trip_ms + 3 * conditions.sync_ms);
+        assert!(!conditions.pre_vote || took_ms <= limit_ms, "{conditions:?}: {took_ms} ms");
+    }
+
+    #[test]
+    fn the_slowest_supported_links_and_disks_make_progress() {
+        check(Conditions { seed: 1, members: 3, round_trip_ms: 400, sync_ms: 700, pre_vote: true });
+    }
+
+    #[test]
+    fn the_whole_grid_makes_progress() {
+        let mut seed = 0;
+        for (members, pre_vote) in [(3, true), (5, true), (3, false)] {
+            for round_trip_ms in [0, 50, 150, 250, 400] {
+                for sync_ms in [1, 100, 400, 700] {
+                    seed += 1;
+                    check(Conditions { seed, members, round_trip_ms, sync_ms, pre_vote });
+                }
+            }
+        }
+    }
+
+    /// An experiment may delay each direction by 300 ms without `allowQuorumLoss`.
+    #[test]
+    fn the_longest_delay_that_experiments_count_as_harmless_makes_progress() {
+        check(Conditions { seed: 1, members: 3, round_trip_ms: 600, sync_ms: 1, pre_vote: true });
+    }
+}
+
 mod controllers {
     use balsa_chaos_tests::sim::controllers::properties::PROPERTIES;
     use balsa_chaos_tests::sim::controllers::report;

@@ -12,6 +12,8 @@ pub mod cluster;
 pub mod disk;
 pub mod faults;
 pub mod gateway;
+#[doc(hidden)]
+pub mod grid;
 pub mod host;
 pub mod member;
 pub mod membership;

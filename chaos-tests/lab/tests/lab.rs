@@ -7,12 +7,14 @@ use std::fs::{self, File};
 use std::io::Write;
 use std::ops::Range;
 use std::path::Path;
+use std::time::Duration;
 
 use balsa_chaos_engine::history::{History, Outcome, Reply, Request};
 use balsa_chaos_engine::report::verdict::{Demands, Ending};
 use balsa_chaos_engine::report::{self, Verdict};
 use balsa_lab::Target;
 use balsa_lab::disk::{ForgetfulDisk, Metadata, Survivors, Trouble};
+use balsa_lab::grid::{Cell, PATIENCE, SlowStore};
 use balsa_lab::scenario::extras::Extras;
 use balsa_lab::scenario::run::{Options, run_with};
 use balsa_lab::scenario::{Scenario, find};
@@ -160,4 +162,34 @@ fn a_mounted_disk_forgets_what_was_not_synced() {
     disk.set_trouble(Trouble { full: true, ..Trouble::default() });
     let refused = fs::write(dir.join("more"), "y").unwrap_err();
     assert_eq!(refused.kind(), std::io::ErrorKind::StorageFull);
+}
+
+#[test]
+fn a_store_across_regions_names_what_is_slow_and_replaces_its_leader() {
+    let logs = tempfile::tempdir().unwrap();
+    let cell = Cell { members: 3, round_trip: Duration::from_millis(150), sync: Duration::from_millis(400) };
+    let mut store = SlowStore::start(cell, &Target::Balsa, logs.path()).unwrap();
+    balsa_lab::eventually("the log names the disk and a peer", PATIENCE, || {
+        assert!(store.serve()?.is_some_and(|took| took > cell.sync));
+        let log = fs::read_to_string(logs.path().join("m1.log"))?;
+        anyhow::ensure!(
+            log.contains("a sync of its disk takes") && log.contains("a round trip to m2 takes"),
+            "{log}"
+        );
+        Ok(())
+    })
+    .unwrap();
+    let cluster = store.cluster();
+    let url = cluster.members()[0].client_url() + "/metrics";
+    let page = balsa_lab::process::output(cluster.clients_host().command("curl").args([
+        "-sf",
+        "--noproxy",
+        "*",
+        &url,
+    ]))
+    .unwrap();
+    assert!(page.contains(r#"balsa_store_slow_seconds{part="peer",peer="m2"}"#), "{page}");
+
+    store.kill_leader().unwrap();
+    assert!(store.serve().unwrap().is_some());
 }

@@ -2,6 +2,9 @@
 //!
 //! 0: every property holds. 1: one is violated. 2: undecided, or the run itself failed.
 
+#[path = "chaos/grid.rs"]
+mod grid;
+
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::atomic::Ordering;
@@ -32,6 +35,8 @@ struct Arguments {
 enum Verb {
     /// Run scenarios on real processes in network namespaces (needs root)
     Lab(Lab),
+    /// Measure the failover of a store whose links and disks are all slow (needs root)
+    Grid(grid::Grid),
     /// List the built-in scenarios
     List,
     /// Check the recorded history of an earlier lab or simulator run
@@ -169,6 +174,7 @@ enum Kind {
 fn main() -> ExitCode {
     let done = match Arguments::parse().verb {
         Verb::Lab(lab) => run_all(&lab),
+        Verb::Grid(grid) => seed_from_clock().and_then(|number| grid.run(number)),
         Verb::List => list(),
         Verb::Check { folder } => check(&folder),
     };

@@ -55,6 +55,8 @@ struct Inner {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Trouble {
     pub slow: bool,
+    /// Added to each sync.
+    pub sync_ms: u64,
     /// No sync returns before the trouble is over.
     pub hanging: bool,
     pub full: bool,
@@ -314,7 +316,7 @@ impl Disk for SimDisk {
         let takes_ms = {
             let mut inner = self.0.lock();
             let range = if inner.trouble.slow { SLOW_SYNC_MS } else { SYNC_MS };
-            inner.random.random_range(range)
+            inner.trouble.sync_ms + inner.random.random_range(range)
         };
         Some(Box::pin(async move {
             tokio::time::sleep(Duration::from_millis(takes_ms)).await;

@@ -34,6 +34,8 @@ pub mod sabotage;
 pub mod schedule;
 pub mod shrink;
 pub mod sightings;
+#[doc(hidden)]
+pub mod slow;
 mod state;
 pub mod trace;
 mod watches;

@@ -173,8 +173,14 @@ fn play(experiment: &Experiment) -> Result<Outcome> {
 
 fn play_watched(experiment: &Experiment) -> Result<Outcome> {
     let (options, schedule) = (&experiment.options, experiment.schedule());
-    let mut world =
-        World::new(options.seed, options.members, experiment.bug(), options.keep_trace, options.make)?;
+    let mut world = World::new(
+        options.seed,
+        options.members,
+        experiment.bug(),
+        options.keep_trace,
+        options.make,
+        &|_| {},
+    )?;
     let findings = phases(&mut world, &schedule);
     let history = std::mem::take(&mut *world.desk.history.lock());
     Ok(Outcome {
@@ -255,7 +261,7 @@ fn recover(world: &mut World, places: &[Place]) {
 }
 
 /// False if it did not come true in time.
-fn until(world: &mut World, within_ms: u64, mut is_true: impl FnMut(&World) -> bool) -> bool {
+pub(super) fn until(world: &mut World, within_ms: u64, mut is_true: impl FnMut(&World) -> bool) -> bool {
     let deadline_ms = world.now_ms.saturating_add(within_ms);
     while !is_true(world) {
         if world.now_ms >= deadline_ms {
@@ -267,12 +273,12 @@ fn until(world: &mut World, within_ms: u64, mut is_true: impl FnMut(&World) -> b
 }
 
 /// What is known at once.
-fn wire_findings(world: &World, phase: Phase) -> Option<Finding> {
+pub(super) fn wire_findings(world: &World, phase: Phase) -> Option<Finding> {
     let (property, text) = world.sightings.violation()?;
     Some(Finding { property, phase, text })
 }
 
-fn judge(world: &World, phase: Phase) -> Vec<Finding> {
+pub(super) fn judge(world: &World, phase: Phase) -> Vec<Finding> {
     let history = world.desk.history.lock();
     let checks = Property::all().into_iter().map(|property| (property.name(), property.check(&history)));
     checks

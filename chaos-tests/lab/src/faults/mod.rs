@@ -14,7 +14,7 @@ pub mod disk_trouble;
 #[cfg(test)]
 pub(crate) mod faults_test;
 pub mod kill;
-mod links;
+pub(crate) mod links;
 pub mod member_replace;
 pub mod move_leader;
 pub mod partition;

@@ -82,6 +82,7 @@ impl World {
         sabotage: Option<Bug>,
         keep_trace: bool,
         make: MakeRuntime,
+        adjust: &dyn Fn(&mut Config),
     ) -> Result<World> {
         let trace = Trace::new(keep_trace);
         let sightings = Sightings::new(keep_trace);
@@ -120,7 +121,8 @@ impl World {
             dir,
         };
         for place in &places {
-            let config = member::config(*place, &places, world.dir.path());
+            let mut config = member::config(*place, &places, world.dir.path());
+            adjust(&mut config);
             let ids = (config.cluster_id(), config.own_id());
             let member = world.new_member(*place, config, ids);
             world.members.push(member);

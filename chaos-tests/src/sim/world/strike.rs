@@ -130,7 +130,7 @@ impl World {
         place.into_iter().collect()
     }
 
-    pub(super) fn leader(&self) -> Option<Place> {
+    pub fn leader(&self) -> Option<Place> {
         (0..self.members.len())
             .filter(|place| self.leaders[*place].is_some())
             .max_by_key(|p| self.leaders[*p])
