@@ -19,7 +19,7 @@ up() {
   choose_data_dir "$DEFAULT_DATA_DIR" "$@"
   check_machine
   mkdir -p "$CARGO_TARGET_DIR"
-  printf '%s\n' "$DATA_DIR" >"$LAST_ATTEMPT"
+  printf '%s\n' "$DATA_DIR" >"$LAST_ATTEMPT" || die "set CARGO_TARGET_DIR to a directory that you own"
   if [ -n "$GIVEN_BIN_DIR" ]; then check_programs BALSA_BIN_DIR "$GIVEN_BIN_DIR"; else need_build; fi
   find_kubectl || say "no current kubectl could be downloaded; the examples need a kubectl on the PATH"
   install_missing

@@ -98,7 +98,7 @@ enum Verb {
     Down(down::Args),
     /// Take a backup of the cluster now, or list and check backups.
     Backup(backup::Args),
-    /// Restore a cluster from a backup, with this machine as its only control plane. Containers keep running.
+    /// Restore a cluster from a backup and run it, with this machine as its only control plane. Containers keep running.
     Restore(Box<restore::Args>),
     /// Continue the cluster from this machine's store member when most members are lost for good. Containers keep running.
     Recover(Box<restore::recover::Args>),

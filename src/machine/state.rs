@@ -90,7 +90,7 @@ impl State {
     pub fn load(layout: &Layout) -> Result<Self> {
         Self::find(layout)?.with_context(|| {
             format!(
-                "{} holds no machine: give the --data-dir of balsa up or balsa join",
+                "{} holds no machine: give the --data-dir of balsa up or balsa join (a sandbox or simulated nodes have none)",
                 layout.data_dir.display()
             )
         })

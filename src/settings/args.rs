@@ -150,5 +150,6 @@ pub enum Check {
     Limits,
     Clock,
     Disk,
+    Ranges,
     All,
 }

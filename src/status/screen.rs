@@ -64,6 +64,7 @@ fn summary(facts: &Facts) -> String {
 fn member_row(member: &Member) -> [String; 6] {
     let kind = match member.kind {
         Kind::Leader => "leader",
+        Kind::Follower if member.health == Health::Down => "-",
         Kind::Follower => "follower",
         Kind::Learner => "learner",
         Kind::Witness => "witness",

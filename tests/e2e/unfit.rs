@@ -57,6 +57,12 @@ pub fn unfit_hosts_are_told() -> Result<()> {
     for sentence in UNFIT.iter().map(|(_, sentence)| *sentence).chain(["error: [ports] port 10250"]) {
         ensure!(said.contains(sentence), "not {sentence:?} in:\n{said}");
     }
+    let [first, second, ..] = host.address().octets();
+    for flag in ["--cluster-cidr", "--service-cidr"] {
+        let overlapping =
+            ["up", "--no-start", "--data-dir", &data_dir, flag, &format!("{first}.{second}.0.0/16")];
+        refuses(host.command(&up).args(overlapping), "error: [ranges] this machine's address")?;
+    }
     ensure!(!folder.path().join("data").exists(), "a refused start made its data directory");
     expect_success(
         "a store needs nothing of a node",

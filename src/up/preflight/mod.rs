@@ -13,6 +13,7 @@ mod kernel;
 mod limits;
 mod ports;
 mod programs;
+mod ranges;
 mod remains;
 mod vip;
 
@@ -77,6 +78,7 @@ fn examine(settings: &Settings, findings: &mut Findings) {
         kernel::check(findings);
         families::check(settings, findings);
         remains::check(settings, findings);
+        ranges::check(settings, findings);
     }
     firewall::check(settings, findings);
     limits::check(settings, findings);

@@ -2,8 +2,6 @@
 
 use std::path::Path;
 
-use ipnet::IpNet;
-
 use super::{Findings, Settings, programs};
 
 /// A file, the installer that leaves it, and how that is undone.
@@ -48,19 +46,9 @@ pub fn check(settings: &Settings, findings: &mut Findings) {
             "another pod network has left the interface {link}: remove it with ip link delete {link}"
         ));
     }
-    let (cluster, routes) =
-        (&settings.state.cluster, listed("ip", &["-4", "route"]) + &listed("ip", &["-6", "route"]));
-    for (range, flag) in [(cluster.pod_range, "--cluster-cidr"), (cluster.service_range, "--service-cidr")] {
-        let mut networks = routes.lines().filter_map(|line| line.split(' ').next()?.parse::<IpNet>().ok());
-        if let Some(route) = networks.find(|network| range.iter().any(|own| own.contains(network))) {
-            findings.warning(format!(
-                "the route to {route} lies in the cluster's {range}: remove it, or choose another {flag}"
-            ));
-        }
-    }
 }
 
 /// After a start, the rules and routes are this node's own.
-fn has_run(Settings { layout, .. }: &Settings) -> bool {
+pub fn has_run(Settings { layout, .. }: &Settings) -> bool {
     layout.runtime_dir().join("containerd").exists() || layout.runtime_endpoint_file().exists()
 }
