@@ -33,7 +33,9 @@ pub fn run(
 ) -> BoxFuture<'static, Result<(), StartError>> {
     Box::pin(async move {
         let data_dir = config.data_dir.clone();
-        run_member(config, ready, shutdown).await.inspect_err(|_| reserve::advise_if_full(&data_dir))
+        run_member(config, ready, shutdown)
+            .await
+            .inspect_err(|error| reserve::advise_if_full(&data_dir, error))
     })
 }
 

@@ -11,14 +11,15 @@ use balsa_lab::{eventually, usage};
 use balsa_wire::archive::archive_client::ArchiveClient;
 use balsa_wire::archive::{ConfigureRequest, Keep, RangeAtRequest, Rule};
 use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
-use balsa_wire::etcd::etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequest};
+use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
+use balsa_wire::etcd::etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequest, SnapshotRequest};
 use nix::fcntl::{FallocateFlags, fallocate};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sys::statvfs::statvfs;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 
-use crate::alone::{Place, ending};
+use crate::alone::Place;
 use crate::load;
 
 const MIB: u64 = 1 << 20;
@@ -91,7 +92,7 @@ fn the_archive_gives_way_when_the_disk_fills_and_a_lower_limit_frees_the_rest() 
 
 #[test]
 fn a_member_on_a_full_disk_refuses_to_defragment_and_is_shrunk_with_its_reserve() -> Result<()> {
-    let disk = Disk::of_mib(1000)?;
+    let disk = Disk::of_mib(2048)?;
     let place = &disk.0;
     let mut member = place.start_serving(&mut place.member(&["--log-level=info"]))?;
     fill(place, 100)?;
@@ -102,19 +103,45 @@ fn a_member_on_a_full_disk_refuses_to_defragment_and_is_shrunk_with_its_reserve(
     ensure!(refusal.contains("no space: it needs"), "{refusal}");
     load::put(&place.endpoint(), "kept", "yes")?;
 
-    member.kill_nine()?;
     disk.leave_mib(0)?;
+    ensure!(fill(place, 100).is_err());
     let reserve = place.data_dir().join("member/reserved-space");
-    let (status, log) = ending(&mut place.member(&["--log-level=info"]))?;
-    ensure!(!status.success() && log.contains(&format!("delete {}", reserve.display())), "{log}");
+    eventually("the member exits", PATIENCE, || member.ended().context("it runs"))?;
+    ensure!(member.log().contains(&format!("delete {}", reserve.display())), "{}", member.log());
+    disk.leave_mib(0)?;
     fs::remove_file(&reserve)?;
     fs::remove_file(place.path("output"))?;
 
     let _member = place.start_serving(&mut place.member(&["--log-level=info"]))?;
     delete_and_compact(place)?;
     load::defragment(&place.endpoint())?;
-    ensure!(disk.free_bytes()? > 100 * MIB);
+    ensure!(disk.free_bytes()? > 150 * MIB);
     ensure!(load::get(&place.endpoint(), "kept")?.as_deref() == Some("yes"));
+    Ok(())
+}
+
+#[test]
+fn on_a_tight_disk_a_backup_keeps_the_history_and_a_large_deletion_is_refused() -> Result<()> {
+    let disk = Disk::of_mib(1000)?;
+    let place = &disk.0;
+    let _member = place.start_serving(&mut place.member(&["--log-level=info"]))?;
+    keep_history(place, 0)?;
+    let revision = fill(place, 50)?;
+    delete_and_compact(place)?;
+    fill(place, 130)?;
+    load::defragment(&place.endpoint())?;
+    disk.leave_mib(280)?;
+
+    load::run(async {
+        let channel = load::connect(&place.endpoint());
+        let refusal = KvClient::new(channel.clone()).delete_range(delete_all()).await.expect_err("no room");
+        ensure!(refusal.message().starts_with("no space to archive"), "{refusal}");
+        let mut backup = MaintenanceClient::new(channel).snapshot(SnapshotRequest {}).await?.into_inner();
+        while backup.message().await?.is_some() {}
+        Ok(())
+    })?;
+
+    ensure!(value_at(place, 7, revision)? == value(7));
     Ok(())
 }
 
@@ -167,13 +194,14 @@ fn fill(place: &Place, mib: u64) -> Result<i64> {
     })
 }
 
+fn delete_all() -> DeleteRangeRequest {
+    DeleteRangeRequest { range_end: "/big0".into(), ..wire::delete("/big/") }
+}
+
 fn delete_and_compact(place: &Place) -> Result<()> {
-    let delete = DeleteRangeRequest { range_end: "/big0".into(), ..wire::delete("/big/") };
     let kv = || KvClient::new(load::connect(&place.endpoint()));
     // On a busy machine it may outlast one request.
-    eventually("the deletion", PATIENCE, || {
-        Ok(load::run(async { kv().delete_range(delete.clone()).await })?)
-    })?;
+    eventually("the deletion", PATIENCE, || Ok(load::run(async { kv().delete_range(delete_all()).await })?))?;
     let revision = load::put(&place.endpoint(), "compacted", "")?;
     load::run(async { kv().compact(CompactionRequest { revision, physical: true }).await })?;
     Ok(())

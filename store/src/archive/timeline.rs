@@ -86,9 +86,19 @@ pub fn sweep(backend: &dyn Backend, from: Revision) -> Result<Option<Revision>, 
 
 /// Removes the records that were written ahead of a batch that never followed.
 pub(super) fn remove_unfinished(backend: &dyn Backend) -> Result<(), BackendError> {
-    let mut from = backend.read(record::newest)?;
+    let newest = backend.read(record::newest)?;
+    let mut from = newest;
     while let Some(reached) = remove_page(backend, from, record::NEWEST)? {
         from = reached;
+    }
+    // The replay writes them again, and they may be what filled the disk.
+    if from != newest
+        && let Err(error) = backend.defragment_archive()
+    {
+        tracing::warn!(
+            error = &error as &dyn std::error::Error,
+            "the space of unfinished records was not freed"
+        );
     }
     Ok(())
 }

@@ -12,6 +12,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use balsa_base::blocking::in_place;
 
+use crate::metrics::instrument::{Gauge, Held};
+
 /// The files that accompany a snapshot's metadata through raft. `None` refers to this member's own state.
 #[derive(Debug, Clone)]
 pub struct SnapshotFiles(pub Option<Arc<SnapshotDir>>);
@@ -20,6 +22,7 @@ pub struct SnapshotFiles(pub Option<Arc<SnapshotDir>>);
 #[derive(Debug)]
 pub struct SnapshotDir {
     path: PathBuf,
+    _counted: Held,
 }
 
 impl SnapshotDir {
@@ -45,6 +48,8 @@ impl Drop for SnapshotDir {
 pub struct SnapshotRoot {
     root: PathBuf,
     next: Arc<AtomicU64>,
+    /// Counts the snapshots that take disk space now.
+    pub(crate) in_use: Gauge,
 }
 
 const OUTGOING: &str = "out";
@@ -75,12 +80,12 @@ impl SnapshotRoot {
                 std::fs::remove_file(entry.path())?;
             }
         }
-        Ok(SnapshotRoot { root, next: Arc::default() })
+        Ok(SnapshotRoot { root, next: Arc::default(), in_use: Gauge::default() })
     }
 
     /// A name that is not taken; the directory does not exist yet.
     pub fn outgoing(&self) -> SnapshotDir {
-        SnapshotDir { path: self.name(OUTGOING) }
+        SnapshotDir { path: self.name(OUTGOING), _counted: self.in_use.held() }
     }
 
     /// Opens an unlinked file for reading and writing. It cannot outlive the process.
@@ -97,7 +102,7 @@ impl SnapshotRoot {
     pub fn incoming(&self) -> io::Result<SnapshotDir> {
         let path = self.name(INCOMING);
         in_place(|| std::fs::create_dir(&path))?;
-        Ok(SnapshotDir { path })
+        Ok(SnapshotDir { path, _counted: self.in_use.held() })
     }
 
     fn name(&self, kind: &str) -> PathBuf {

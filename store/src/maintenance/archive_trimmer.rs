@@ -12,11 +12,12 @@ use crate::auth::Caller;
 use crate::backend::Backend;
 use crate::backend::space::DiskUsage;
 use crate::consensus::leader_stamp::unix_ms_now;
+use crate::consensus::snapshot::SnapshotRoot;
 use crate::context::MemberContext;
 use crate::host;
 use crate::limits::{
     ARCHIVE_LEAVES_FREE_BYTES, ARCHIVE_SMALL_BYTES, ARCHIVE_TIGHT_TRIM_INTERVAL, ARCHIVE_TRIM_INTERVAL,
-    COMPACTION_PAUSE, TIGHT_DISK_BYTES,
+    COMPACTION_PAUSE, TIGHT_DISK_BYTES, WRITE_HEADROOM_BYTES,
 };
 use crate::revision::Revision;
 
@@ -24,15 +25,16 @@ type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 struct Trimmer {
     context: MemberContext,
+    snapshots: SnapshotRoot,
     /// The sweep of this state has got this far. A snapshot brings another state.
     swept: Option<(Weak<dyn Backend>, Revision)>,
     /// The tables may hold swept records.
     has_garbage: bool,
 }
 
-pub async fn run(context: MemberContext, shutdown: CancellationToken) {
+pub async fn run(context: MemberContext, snapshots: SnapshotRoot, shutdown: CancellationToken) {
     let mut policy = context.mvcc.watch_archive_policy();
-    let mut trimmer = Trimmer { context, swept: None, has_garbage: true };
+    let mut trimmer = Trimmer { context, snapshots, swept: None, has_garbage: true };
     let work = async {
         while policy.wait_for(|policy| !policy.rules.is_empty()).await.is_ok() {
             let results = [
@@ -70,11 +72,12 @@ impl Trimmer {
     /// The allowance is the same before and after a rewrite, so several members that lack the same space trim it only once.
     async fn give_way(&self) -> Result<(), Failure> {
         let Some(DiskUsage { free_bytes, archive_bytes, .. }) = self.disk_usage() else { return Ok(()) };
-        let allowed =
-            (archive_bytes + free_bytes).saturating_sub(ARCHIVE_LEAVES_FREE_BYTES).max(ARCHIVE_SMALL_BYTES);
-        // A defragmentation returns the space that it takes.
-        let is_defragmenting = self.context.consensus.metrics().defragmentations.get() > 0;
-        if archive_bytes <= allowed + ARCHIVE_SMALL_BYTES || is_defragmenting {
+        // Backups, snapshots and defragmentations return their space, so only an emergency justifies a trim during them.
+        let is_lent =
+            self.snapshots.in_use.get() > 0 || self.context.consensus.metrics().defragmentations.get() > 0;
+        let wanted_free = if is_lent { WRITE_HEADROOM_BYTES } else { ARCHIVE_LEAVES_FREE_BYTES };
+        let allowed = (archive_bytes + free_bytes).saturating_sub(wanted_free).max(ARCHIVE_SMALL_BYTES);
+        if archive_bytes <= allowed + ARCHIVE_SMALL_BYTES {
             return Ok(());
         }
         // A tenth less, so that rewrites are rare.

@@ -9,6 +9,8 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use balsa_base::causes::with_causes;
+use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, fallocate};
 
 use crate::backend::space::FileSystem;
@@ -49,16 +51,16 @@ fn take_if_tight(data_dir: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Call this when the member has failed.
-pub fn advise_if_full(data_dir: &Path) {
-    let Some(disk) = FileSystem::of(data_dir).filter(|disk| disk.free_bytes < WRITE_HEADROOM_BYTES) else {
+/// Raft and RocksDB pass on only the text of a cause.
+pub fn advise_if_full(data_dir: &Path, failure: &dyn std::error::Error) {
+    let is_tight = FileSystem::of(data_dir).is_some_and(|disk| disk.free_bytes < WRITE_HEADROOM_BYTES);
+    if !is_tight && !with_causes(failure).contains(Errno::ENOSPC.desc()) {
         return;
-    };
+    }
     let path = file(data_dir);
     let remedy =
         if path.exists() { format!("delete {}", path.display()) } else { "free some space".to_owned() };
     tracing::error!(
-        "the disk has only {} MiB free: stop what fills it, {remedy}, start the member, and then shrink the store",
-        disk.free_bytes >> 20
+        "the disk is full: stop what fills it, {remedy}, start the member, and then shrink the store"
     );
 }

@@ -194,7 +194,7 @@ impl Member {
         }
         let context = MemberContext { cluster_id, member_id, consensus, mvcc, quota_bytes };
         start_maintenance(maintenance, &context, &tracker, &core);
-        tracker.spawn_boxed(archive_trimmer::run(context.clone(), core.clone()));
+        tracker.spawn_boxed(archive_trimmer::run(context.clone(), snapshots.clone(), core.clone()));
         tracker.spawn_boxed(election_recorder::run(context.clone(), core.clone()));
         tracker.spawn_boxed(slowness::warn(context.clone(), core.clone()));
         let rules = Rules { strict: config.strict_reconfig_check, max_learners: config.max_learners };

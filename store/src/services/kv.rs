@@ -21,6 +21,7 @@ use crate::authorizer::{Authorizer, Sender};
 use crate::context::MemberContext;
 use crate::error::Error;
 use crate::host;
+use crate::maintenance::archive_room;
 use crate::maintenance::quota::Quota;
 use crate::mvcc::Mvcc;
 use crate::net::credentials::Credentials;
@@ -51,10 +52,10 @@ impl KvService {
         }
     }
 
-    async fn propose(&self, sender: &Sender, op: Op, request_bytes: usize) -> Result<Reply, Error> {
+    async fn propose(&self, sender: &Sender, op: Op, request_bytes: usize) -> Result<Reply, Status> {
         let field_bytes = 1 + prost::length_delimiter_len(request_bytes) + request_bytes;
         if ENTRY_HEADER_BYTES + field_bytes > self.max_request_bytes {
-            return Err(Error::RequestTooLarge);
+            return Err(Error::RequestTooLarge.into());
         }
         // The quota may raise an alarm that stops all writes, so a write without permission must not reach it.
         if !self.authorizer.is_open() {
@@ -63,7 +64,8 @@ impl KvService {
                 .await?;
         }
         self.quota.admit(&op).await?;
-        self.authorizer.propose_write(sender, op).await
+        archive_room::admit(&self.context.mvcc, &op).await?;
+        Ok(self.authorizer.propose_write(sender, op).await?)
     }
 
     pub(super) async fn txn_of(&self, sender: &Sender, request: TxnRequest) -> Result<TxnResponse, Status> {

@@ -65,6 +65,7 @@ async fn build_and_send(
     shutdown: &CancellationToken,
     chunks: &Chunks,
 ) -> Result<(), FileError> {
+    let _counted = files.in_use.held();
     let began = Instant::now();
     let wanted = || !chunks.is_closed() && !shutdown.is_cancelled();
     let (mut file, total_bytes) = build(context, files, content, wanted)?;
