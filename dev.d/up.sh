@@ -76,11 +76,12 @@ run_a_container() (
     runc --root state run "balsa-probe-$$" </dev/null
 )
 
-# `balsa up` checks all its ports, but only after the build. Its configuration file may choose others.
+# `balsa up` checks all its ports, but only after the build. Its configuration file or an earlier start may choose others.
 check_ports() {
   local port
   [ ! -e "$CONFIG_FILE" ] || return 0
   for port in 6443 2379 2380 10250; do
+    [ ! -e "$DATA_DIR/machine.json" ] || grep -qw "$port" "$DATA_DIR/machine.json" || continue
     [ -z "$(ss -Hltn "sport = :$port")" ] ||
       die "port $port is in use, and ss -ltnp names its program. If that is an earlier ./dev up, use its cluster (. $CARGO_TARGET_DIR/up.env) or stop it (./dev down)"
   done
