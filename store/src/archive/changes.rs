@@ -74,7 +74,9 @@ fn of_key(
     );
     let mut cursor = view.cursor(Column::Meta, &record::undo_key(key, after), &end);
     cursor.seek_for_prev(&record::undo_key(key, from))?;
-    let (mut restorer, mut bytes, mut skipped) = (Restorer::new(view, &end)?, 0, 0);
+    let mut restorer = Restorer::new(view, &end)?;
+    let mut bytes = 0;
+    let mut skipped = 0;
     // The version after the current change, if the next change was read.
     let mut known = None;
     while let Some((at, undo)) = record::current::<Undo>(&*cursor)? {

@@ -351,7 +351,7 @@ fn raft_config(settings: &Settings) -> Result<RaftConfig, openraft::ConfigError>
         // `election` starts the elections.
         enable_elect: false,
         election_timeout_max: lease_ms,
-        // What is left of its meaning: the target of a transfer waits this long for its log's sync.
+        // The target of a leadership transfer waits this long for its log's sync.
         election_timeout_min: lease_ms.saturating_sub(1),
         install_snapshot_timeout: ms(limits::SNAPSHOT_TIMEOUT),
         max_payload_entries: limits::MAX_APPEND_ENTRIES,
