@@ -3,8 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use balsa_base::flags::duration;
-use jiff::civil::{DateTime, Time};
+use balsa_base::flags::past_time::{self, TimeError};
 use jiff::{Timestamp, Zoned};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,7 +16,7 @@ impl FromStr for Moment {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        parse(text, &Zoned::now())
+        parse(text, &Zoned::now()).map_err(|error| error.to_string())
     }
 }
 
@@ -38,46 +37,13 @@ pub fn span(since: Option<Moment>, until: Option<Moment>) -> Vec<(&'static str, 
         .collect()
 }
 
-fn parse(text: &str, now: &Zoned) -> Result<Moment, String> {
-    let text = text.trim().to_lowercase();
-    let unreadable = || {
-        "write a time like 14:05, \"yesterday 14:05\", \"10m ago\" or 2026-01-02T14:05:00Z, or a revision"
-            .to_owned()
-    };
+fn parse(text: &str, now: &Zoned) -> Result<Moment, TimeError> {
+    let text = text.trim();
     if text.bytes().all(|byte| byte.is_ascii_digit()) {
-        return text
-            .parse()
-            .ok()
-            .filter(|_| !text.starts_with('0'))
-            .map(Moment::Revision)
-            .ok_or_else(unreadable);
+        let revision = text.parse().ok().filter(|_| !text.starts_with('0'));
+        return revision.map(Moment::Revision).ok_or(TimeError::Unreadable);
     }
-    let time = if text == "now" {
-        now.timestamp()
-    } else if let Ok(time) = text.parse() {
-        time
-    } else if let Some(local) = local_time(&text, now) {
-        now.time_zone().to_ambiguous_timestamp(local).unambiguous().map_err(|_| {
-            format!("the clocks changed, so {local} is ambiguous or did not exist: add an offset, as in {local}+01:00")
-        })?
-    } else {
-        // With a colon, it is a time of day that is out of range.
-        let age = duration::parse(text.trim_end_matches("ago").trim()).ok().filter(|_| !text.contains(':'));
-        age.and_then(|age| now.timestamp().checked_sub(age).ok()).ok_or_else(unreadable)?
-    };
-    Ok(Moment::Time(time))
-}
-
-fn local_time(text: &str, now: &Zoned) -> Option<DateTime> {
-    let (date, clock) = match text.strip_prefix("yesterday") {
-        Some(clock) => (now.date().yesterday().ok()?, clock),
-        None => (now.date(), text.trim_start_matches("today")),
-    };
-    let clock = clock.replace(' ', "");
-    let time = ["%H:%M", "%H:%M:%S%.f", "%I:%M%P", "%I%P"]
-        .iter()
-        .find_map(|format| Time::strptime(format, &clock).ok());
-    time.map(|time| date.to_datetime(time)).or_else(|| text.parse().ok())
+    past_time::parse(text, now).map(Moment::Time)
 }
 
 #[cfg(test)]
@@ -110,7 +76,7 @@ mod tests {
             ("", "write a time"),
             ("99999999999999999999", "write a time"),
         ] {
-            let shown = parse(text, &now).map_or_else(|error| error, |moment| moment.to_string());
+            let shown = parse(text, &now).map_or_else(|error| error.to_string(), |moment| moment.to_string());
             assert!(shown.starts_with(expected), "{text:?}: {shown}");
         }
     }

@@ -7,6 +7,8 @@ pub mod complaints;
 pub mod duration;
 pub mod gates;
 pub mod kubernetes;
+#[doc(hidden)]
+pub mod past_time;
 pub mod refused;
 pub mod spelling;
 pub mod value;
