@@ -102,11 +102,9 @@ pub fn init_kubernetes(flags: &LogFlags) {
 fn filter(level: &str) -> EnvFilter {
     // etcd has levels above `error` that end the process; what does that here is logged as an error.
     let level = if matches!(level, "panic" | "fatal") { "error" } else { level };
-    // The first two modules log an error for each call that meets an orderly stop. The store reports any other stop itself.
-    // The third logs one for each step of the membership that must wait, which the store reports too.
-    let directives = format!(
-        "{level},openraft=error,openraft::raft::raft_inner=off,openraft::raft::stream_append=off,openraft::raft::api::management=off"
-    );
+    // `openraft::raft` logs an error for each call that meets an orderly stop, and for each step of the membership that must wait.
+    // The store reports other stops and those steps itself.
+    let directives = format!("{level},openraft=error,openraft::raft=off,openraft::raft_state=error");
     EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(directives))
 }
 

@@ -122,7 +122,7 @@ enum Verb {
     /// Add nodes to any cluster whose pods start, complete and fail without running anything.
     SimulateNodes(simulate_nodes::Args),
     /// Run a member of the etcd-compatible store, with etcd's flags.
-    Store(Box<standalone_store::Args>),
+    Store(Box<balsa_store::args::Flags>),
     /// Run the API server on a Balsa store or etcd, with kube-apiserver's flags.
     Apiserver(Box<balsa_apiserver::StandaloneArgs>),
     /// Run the controllers, with kube-controller-manager's flags.
@@ -170,9 +170,6 @@ fn main() -> ExitCode {
     }
     if alias::component().is_some() {
         sandbox::envtest::exit_with_parent();
-    }
-    if alias::is_called("etcd") {
-        balsa_store::host::etcd_name::adopt();
     }
     // Both TLS and tests may have chosen the provider already; the first choice stands.
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();

@@ -26,7 +26,7 @@ cel: base machinery
 client: base machinery wire
 proto: base client machinery wire
 store: base wire
-balsactl: base store wire
+balsactl: base machinery store wire
 schema: base machinery
 kinds: base cel machinery schema
 apiserver: base faults client machinery cel kinds schema wire

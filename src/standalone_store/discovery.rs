@@ -5,7 +5,6 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use balsa_base::flags::complaints::first_part;
 use balsa_store::Config;
 use balsa_store::config::parse_initial_cluster;
 use balsa_store::membership::id_file;
@@ -17,8 +16,6 @@ use balsactl::flags::Flags;
 use clap::{Args as _, Command, FromArgMatches};
 use tonic::{Code, Status};
 
-use super::args::Extra;
-
 const POLL: Duration = Duration::from_millis(500);
 
 pub struct Discovery {
@@ -27,31 +24,38 @@ pub struct Discovery {
 }
 
 impl Discovery {
-    pub fn of(extra: &Extra, member: &balsa_store::Args) -> Result<Option<Self>> {
-        let token = match (extra.0.get("discovery-token"), extra.0.get("discovery-endpoints")) {
+    pub fn of(
+        balsa_store::args::Flags { member, discovery, .. }: &balsa_store::args::Flags,
+    ) -> Result<Option<Self>> {
+        let given = discovery.clone();
+        let (token, endpoints) = match (given.token, given.endpoints) {
             (None, None) => return Ok(None),
-            (Some(token), Some(_)) => token.clone(),
+            (Some(token), Some(endpoints)) => (token, endpoints),
             _ => bail!("give --discovery-token and --discovery-endpoints together"),
         };
         ensure!(
             member.initial_cluster.is_none() && member.initial_cluster_state == "new",
             "discovery creates a new cluster: remove it, or remove --initial-cluster and --initial-cluster-state"
         );
-        let words = extra.0.iter().filter_map(|(flag, value)| {
-            match (flag.strip_prefix("discovery-")?, value.as_str()) {
-                ("token", _) | ("insecure-skip-tls-verify", "false") => None,
-                (flag @ "insecure-skip-tls-verify", "true") => Some(format!("--{flag}")),
-                ("request-timeout", _) => Some(format!("--command-timeout={value}")),
-                (flag, _) => Some(format!("--{flag}={value}")),
-            }
-        });
         // `ETCDCTL_*` variables are meant for this member's clients.
         let command = Flags::augment_args(Command::new("store").no_binary_name(true))
             .mut_args(|arg| arg.env(None::<&str>));
-        let matches = command
-            .try_get_matches_from(words)
-            .map_err(|error| anyhow!("a --discovery flag is wrong: {}", first_part(&error)))?;
-        let mut client = Flags::from_arg_matches(&matches)?;
+        let defaults =
+            Flags::from_arg_matches(&command.try_get_matches_from([format!("--endpoints={endpoints}")])?)?;
+        let mut client = Flags {
+            cacert: given.cacert,
+            cert: given.cert,
+            key: given.key,
+            user: given.user,
+            password: given.password,
+            insecure_transport: given.insecure_transport.unwrap_or(defaults.insecure_transport),
+            insecure_skip_tls_verify: given.insecure_skip_tls_verify.unwrap_or(false),
+            dial_timeout: given.dial_timeout.unwrap_or(defaults.dial_timeout),
+            command_timeout: given.request_timeout.unwrap_or(defaults.command_timeout),
+            keepalive_time: given.keepalive_time.unwrap_or(defaults.keepalive_time),
+            keepalive_timeout: given.keepalive_timeout.unwrap_or(defaults.keepalive_timeout),
+            ..defaults
+        };
         client.resolve().map_err(as_error)?;
         Ok(Some(Self { token, client }))
     }

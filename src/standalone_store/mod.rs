@@ -1,28 +1,23 @@
 //! Runs `balsa store`: one member, outside a machine of `balsa up`.
 
-mod args;
 mod discovery;
 
 use anyhow::{Context, Result};
+use balsa_store::args::Flags;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
-pub use self::args::Args;
 use crate::{logging, shutdown};
 
-pub async fn run(
-    Args { member, extra }: Args,
-    ready: oneshot::Sender<()>,
-    stop: CancellationToken,
-) -> Result<()> {
-    if member.version {
+pub async fn run(flags: Flags, ready: oneshot::Sender<()>, stop: CancellationToken) -> Result<()> {
+    if flags.member.version {
         println!("etcd Version: {}", balsa_store::context::SERVER_VERSION);
         println!("Balsa Version: {}", env!("CARGO_PKG_VERSION"));
         return Ok(());
     }
-    let file = member.config_file.clone();
-    let member = member.resolve()?;
-    logging::init(&member.log_level, &member.log.settings()?)?;
+    let file = flags.member.config_file.clone();
+    let flags = flags.resolve()?;
+    logging::init(&flags.member.log_level, &flags.member.log.settings()?)?;
     match file {
         Some(path) => tracing::info!(
             path = %path.display(),
@@ -31,14 +26,13 @@ pub async fn run(
         None => balsa_store::args::warn_about_unrecognized(),
     }
     shutdown::on_signal(&stop)?;
-    extra.set_compaction_pace()?;
-    let discovery = discovery::Discovery::of(&extra, &member)?;
-    let mut config = member.into_config()?;
+    let discovery = discovery::Discovery::of(&flags)?;
+    let mut settings = flags.into_settings()?;
     if let Some(discovery) = discovery {
-        let Some(found) = stop.run_until_cancelled(discovery.complete(&mut config)).await else {
+        let Some(found) = stop.run_until_cancelled(discovery.complete(&mut settings.config)).await else {
             return Ok(());
         };
         found.context("find the members through --discovery-endpoints")?;
     }
-    Ok(balsa_store::run(config, ready, stop).await?)
+    Ok(balsa_store::run::run_with(settings, ready, stop).await?)
 }

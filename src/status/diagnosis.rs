@@ -80,7 +80,9 @@ impl Diagnosis<'_> {
         for alarm in &store.alarms {
             let remedy = match alarm.as_str() {
                 "NOSPACE" => "delete objects, then run balsactl compaction, defrag and alarm disarm",
-                _ => "replace the member that balsactl alarm list names, then run balsactl alarm disarm",
+                _ => {
+                    "start all members, replace one that balsactl verify still finds different, then run balsactl alarm disarm"
+                }
             };
             self.error(format!("the store has the alarm {alarm} and refuses writes"), remedy);
         }
@@ -113,6 +115,11 @@ impl Diagnosis<'_> {
                 format!("the member {name} is {lag} entries behind"),
                 "if that lasts, check its disk and network",
             );
+        }
+        if let Some(damage) = &member.damage {
+            let remedy =
+                "start all other members, so that a majority can repair it; without one, restore a backup";
+            self.error(format!("the member {name} may be damaged: {damage}"), remedy);
         }
         if !member.slow.is_empty() {
             let remedy =

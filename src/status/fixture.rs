@@ -87,6 +87,7 @@ fn apply(word: &str, machine: &mut Machine, member: &mut Member, store: &mut Sto
         "cut" => (member.health, machine.serves_api) = (Health::CutOff, false),
         "no-api" => machine.serves_api = false,
         "behind" => member.lag_entries = Some(5000),
+        "damaged" => member.damage = Some("a scrub cannot read its data".to_owned()),
         "slow" => member.slow.push("a round trip to m2 takes 150 ms".to_owned()),
         "full" => member.quota_bytes = 10_000_000,
         "NOSPACE" | "CORRUPT" => store.alarms.push(word.to_owned()),

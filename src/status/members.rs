@@ -20,6 +20,7 @@ struct Answer {
     status: StatusResponse,
     overview: Option<Overview>,
     slow: Vec<String>,
+    damage: Option<String>,
     members: Vec<etcd::Member>,
     /// It served a linearizable read, so it has a majority and has applied all that was committed.
     is_current: bool,
@@ -70,11 +71,11 @@ async fn ask(client: &StoreClient, url: &str, patience: Duration) -> Result<Answ
         async { overview::report(&mut MaintenanceClient::new(channel.clone())).await.map_err(plain) };
     let (status, known, confirmed) =
         tokio::join!(within(patience, status), within(patience, list(false)), within(patience, list(true)));
-    let overview::Report { status, overview, slow } = status?;
+    let overview::Report { status, overview, slow, damage, .. } = status?;
     let id = status.header.as_ref().map_or(0, |header| header.member_id);
     let is_current = confirmed.is_ok();
     let members = confirmed.or(known).map(|list| list.into_inner().members).unwrap_or_default();
-    Ok(Answer { id, status, overview, slow, members, is_current })
+    Ok(Answer { id, status, overview, slow, damage, members, is_current })
 }
 
 impl Answers {
@@ -127,6 +128,7 @@ impl Answers {
             error: url.and_then(|url| self.error(url)),
             lag_entries: seen.and_then(|seen| seen.lag_entries).max(unapplied),
             slow: own.map(|own| own.slow.clone()).unwrap_or_default(),
+            damage: own.and_then(|own| own.damage.clone()),
             size_bytes: own.map_or(0, |own| own.status.db_size),
             quota_bytes: own.map_or(0, |own| own.status.db_size_quota),
         }

@@ -3,11 +3,12 @@
 use std::fmt::Display;
 use std::net::{Ipv4Addr, SocketAddr};
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result, anyhow, ensure};
 use balsa_apiserver::pki;
 use balsa_controllers::cloud::CloudArgs;
 use balsa_controllers::run::LeaderElection;
 use balsa_controllers::{ControllersArgs, ControllersConfig, SchedulerArgs, SchedulerConfig};
+use balsa_store::config::parse_urls;
 use clap::{Args, FromArgMatches};
 
 use crate::machine::leaves::{CLOUD_COMPONENT, INGRESS};
@@ -19,14 +20,32 @@ use crate::settings::Settings;
 /// This many machines can join at once, and a join that was given up does not block the next.
 const MAX_LEARNERS: u8 = 8;
 
-pub fn store(settings: &Settings) -> Result<balsa_store::Config> {
+pub fn store(settings: &Settings) -> Result<balsa_store::config::Settings> {
     let mut line = Line::of(settings, Part::Store);
-    // These two are not printed, because a stock etcd refuses them.
+    // These are not printed, because a stock etcd refuses them.
     if !settings.args.overrides(Part::Store, "initial-advertise-peer-urls") {
         line.flag("advertise-peer-urls", settings.store_place().peer_url());
     }
     line.flag("max-learners", MAX_LEARNERS);
-    line.parse::<balsa_store::Args>()?.into_config().context("settings of the store")
+    if !settings.args.overrides(Part::Store, "auto-repair") {
+        line.flag("auto-repair", true);
+    }
+    let mut store = store_flags(line)?.into_settings().context("settings of the store")?;
+    // The view has only client URLs. Machines rarely differ in their ports, and a wrong guess gets no answer.
+    let hosts = settings.state.view.store_endpoints.iter().filter_map(|url| url.rsplit_once(':'));
+    let urls: Vec<_> =
+        hosts.map(|(host, _)| format!("{host}:{}", settings.state.place.store_peer_port)).collect();
+    store.known_peers = parse_urls("peer-urls", &urls.join(",")).unwrap_or_default();
+    Ok(store)
+}
+
+fn store_flags(line: Line<'_>) -> Result<balsa_store::args::Flags> {
+    let flags: balsa_store::args::Flags = line.parse()?;
+    ensure!(
+        flags.discovery.endpoints.is_none() && flags.discovery.token.is_none(),
+        "--store-arg: only balsa store has discovery; add machines with balsa join"
+    );
+    Ok(flags)
 }
 
 pub fn apiserver(settings: &Settings) -> Result<balsa_apiserver::Config> {
@@ -81,7 +100,7 @@ pub fn check(settings: &Settings) -> Result<()> {
     {
         let line = Line::of(settings, part);
         match part {
-            Part::Store => drop(line.parse::<balsa_store::Args>()?),
+            Part::Store => drop(store_flags(line)?),
             Part::Apiserver => drop(line.parse::<balsa_apiserver::Args>()?),
             Part::Controllers => drop(line.parse::<ControllersArgs>()?),
             Part::Cloud => drop(line.parse::<CloudArgs>()?),

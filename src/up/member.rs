@@ -9,6 +9,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
+use balsa_store::config::parse_urls;
 use balsa_store::membership::id_file;
 use balsa_wire::etcd::etcdserverpb::cluster_client::ClusterClient;
 use balsa_wire::etcd::etcdserverpb::{Member, MemberAddRequest, MemberPromoteRequest};
@@ -78,7 +79,7 @@ async fn serve(
 ) -> Result<Ending> {
     let (ready, is_ready) = oneshot::channel();
     let token = stop.child_token();
-    let mut member = balsa_store::run(flags::store(settings)?, ready, token.clone());
+    let mut member = balsa_store::run::run_with(flags::store(settings)?, ready, token.clone());
     let work = async {
         is_ready.await.ok()?;
         Some(work.await)
@@ -86,7 +87,7 @@ async fn serve(
     tokio::select! {
         ended = &mut member => {
             if let Err(error) = ended {
-                return Err(quarantine_error(settings).await.unwrap_or_else(|| error.into()));
+                return Err(quarantine_error(settings).unwrap_or_else(|| error.into()));
             }
             Ok(if stop.is_cancelled() { Ending::Stopped } else { Ending::Removed })
         }
@@ -99,9 +100,8 @@ async fn serve(
 }
 
 /// The store's own error names the commands for a standalone member, which do not apply to a machine.
-async fn quarantine_error(Settings { layout, state, .. }: &Settings) -> Option<anyhow::Error> {
-    let cause = tokio::fs::read_to_string(layout.member_dir().join("quarantine")).await.ok()?;
-    let cause = cause.lines().next().unwrap_or("it has lost data");
+fn quarantine_error(Settings { layout, state, .. }: &Settings) -> Option<anyhow::Error> {
+    let cause = balsa_store::repair::quarantine_cause(&layout.store_dir()).ok()??;
     let name = &state.identity.name;
     Some(anyhow!(
         "this machine's store member is quarantined, because {cause}: run balsa node remove {name} on a control plane and join again, or balsa recover on the member with the data to keep if the store has no majority"
@@ -133,7 +133,11 @@ async fn enter(settings: &Settings) -> Result<()> {
             folder.display()
         )
     };
-    ensure!(!state.is_voter, lost());
+    if state.is_voter {
+        return repair(settings)
+            .await
+            .map_err(|error| anyhow!("{}. It cannot repair itself: {error:#}", lost()));
+    }
     refresh_view(settings).await?;
     let (cluster_id, member) = until_done("a place in the store", || add_learner(layout)).await;
     ensure!(member.name.is_empty(), lost());
@@ -141,6 +145,20 @@ async fn enter(settings: &Settings) -> Result<()> {
     let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&folder);
     made.and_then(|()| id_file::write(&folder, (cluster_id, member.id)))
         .with_context(|| format!("write to {}", folder.display()))
+}
+
+/// The store repairs other losses itself. On an empty directory it would found a cluster, since its flags name no other member.
+async fn repair(settings: &Settings) -> Result<()> {
+    let mut store = flags::store(settings)?;
+    ensure!(store.auto_repair, "--store-arg turns auto-repair off");
+    println!(
+        "the data of this machine's store member is missing, so it asks the other members for a new copy"
+    );
+    if let Ok((_, list)) = StoreClient::new(&settings.layout, &settings.state).connect().await {
+        let urls: Vec<_> = list.members.into_iter().flat_map(|member| member.peer_ur_ls).collect();
+        store.known_peers = parse_urls("peer-urls", &urls.join(","))?;
+    }
+    Ok(balsa_store::repair::run(&store).await?)
 }
 
 /// The machine may have been removed between its join and its first start.

@@ -1,5 +1,6 @@
 //! Reads a member's settings from etcd's flags, `ETCD_*` variables or a configuration file.
 
+mod all;
 pub mod file;
 mod process;
 
@@ -13,6 +14,8 @@ use crate::config::{
 };
 use crate::flags::{AccessFlags, LogFlags, OlderNames, Refused, ServingFlags, TlsFlags, gates};
 use crate::limits;
+#[doc(hidden)]
+pub use all::Flags;
 use balsa_base::flags::duration;
 pub use process::{unrecognized, warn_about_unrecognized, with_two_dashes};
 

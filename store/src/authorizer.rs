@@ -5,7 +5,6 @@
 //! after this member has caught up: it then looks a second time.
 
 use crate::apply::Reply;
-use crate::archive::envelope;
 use crate::auth::simple_token::index_of;
 use crate::auth::{Caller, Permit, Tokens};
 use crate::context::MemberContext;
@@ -13,6 +12,7 @@ use crate::error::Error;
 use crate::lease::Lessor;
 use crate::limits::ORIGIN_BYTES;
 use crate::net::credentials::Credentials;
+use crate::protocol::Command;
 use balsa_wire::ORIGIN_METADATA;
 use balsa_wire::archive::Origin;
 use balsa_wire::store::command::Op;
@@ -132,16 +132,12 @@ impl Authorizer {
 
     /// Proposes in the sender's name, if the sender is permitted to.
     pub async fn propose(&self, credentials: &Credentials, op: Op) -> Result<Reply, Error> {
-        self.propose_as(credentials, op, |_, op| op).await
+        self.propose_as(credentials, op, |_| None).await
     }
 
     /// Like [`Self::propose`], for a command that changes keys. It adds the origin if there is an archive.
     pub(crate) async fn propose_write(&self, sender: &Sender, op: Op) -> Result<Reply, Error> {
-        self.propose_as(&sender.credentials, op, |caller, op| match self.origin(sender, caller) {
-            Some(origin) => envelope::attributed(op, origin),
-            None => op,
-        })
-        .await
+        self.propose_as(&sender.credentials, op, |caller| self.origin(sender, caller)).await
     }
 
     /// Only a client that may write all keys can name another user. Apply knows a user of the store without an origin.
@@ -160,29 +156,33 @@ impl Authorizer {
         &self,
         credentials: &Credentials,
         op: Op,
-        wrap: impl Fn(&Caller, Op) -> Op,
+        origin: impl Fn(&Caller) -> Option<Origin>,
     ) -> Result<Reply, Error> {
         if self.is_open() && credentials.is_empty() {
-            return self.context.consensus.propose(Caller::Nobody, wrap(&Caller::Nobody, op)).await;
+            return self.submit(origin(&Caller::Nobody), Caller::Nobody, op).await;
         }
-        let first = self.try_propose(credentials, op.clone(), &wrap).await;
+        let first = self.try_propose(credentials, op.clone(), &origin).await;
         if !self.may_be_behind(credentials, &first) {
             return first;
         }
         self.context.consensus.read_barrier().await?;
-        self.try_propose(credentials, op, &wrap).await
+        self.try_propose(credentials, op, &origin).await
     }
 
     async fn try_propose(
         &self,
         credentials: &Credentials,
         op: Op,
-        wrap: impl Fn(&Caller, Op) -> Op,
+        origin: impl Fn(&Caller) -> Option<Origin>,
     ) -> Result<Reply, Error> {
         let caller = self.caller(credentials).await?;
         self.ask(&caller, |permit| permit.command(&op, &self.lessor))?;
-        let op = wrap(&caller, op);
-        self.context.consensus.propose(caller, op).await
+        self.submit(origin(&caller), caller, op).await
+    }
+
+    async fn submit(&self, origin: Option<Origin>, caller: Caller, op: Op) -> Result<Reply, Error> {
+        let consensus = &self.context.consensus;
+        consensus.reply_of(consensus.submit_command(Command { origin, ..Command::of_op(caller, op) })?).await
     }
 
     /// These mean that nothing was done, and could come of users and roles as they no longer are.

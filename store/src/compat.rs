@@ -1,6 +1,7 @@
 //! Keeps the Rust paths of earlier releases.
 
 pub(crate) mod catch_up;
+mod commands;
 
 pub mod status {
     pub use crate::context::{CLUSTER_VERSION, MemberContext as Identity, SERVER_VERSION};
@@ -111,5 +112,6 @@ pub(crate) mod mvcc {
 }
 
 pub(crate) mod proposer {
+    pub use super::commands::Proposal;
     pub use crate::consensus::leader_stamp::unix_ms_now;
 }

@@ -1,8 +1,12 @@
 //! Bundles a member's ids and handles, and builds its status and response headers.
 
 use balsa_wire::etcd::etcdserverpb::{AlarmMember, AlarmType, ResponseHeader, StatusResponse};
+use balsa_wire::store::command::Op;
 
+use crate::auth::Caller;
+use crate::cluster::level;
 use crate::consensus::ConsensusHandle;
+use crate::error::Error;
 use crate::mvcc::Mvcc;
 
 /// The etcd version whose surface this is: clients switch features on and off by it.
@@ -46,6 +50,17 @@ impl MemberContext {
             full.revision = revision;
         }
         *header = Some(full);
+    }
+
+    /// Catches up with the cluster, and returns the level in force.
+    pub(crate) async fn current_level(&self) -> Result<u32, Error> {
+        self.consensus.read_barrier().await?;
+        let table = self.mvcc.members();
+        // The level rises with the next entry, and a new cluster may not have had one. This command changes nothing.
+        if level::usable(&table) > table.level() {
+            self.consensus.propose(Caller::Server, Op::LeaseCheckpoint(Default::default())).await?;
+        }
+        Ok(self.mvcc.members().level())
     }
 
     pub fn is_learner(&self) -> bool {

@@ -8,17 +8,21 @@
 //! 5. Once a majority holds it, [`consensus::state_machine`] hands it to [`apply`], in log order.
 //! 6. [`apply`] changes [`mvcc`] and [`lease`] in one write batch with the applied position in it.
 //! 7. [`watch`] tells the watchers; the reply goes back the way the command came.
+//!
+//! Items that these pages hide serve Balsa's other crates, and may change in any release.
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 pub mod accounts;
 pub mod apply;
-mod archive;
+#[doc(hidden)]
+pub mod archive;
 pub mod args;
 pub mod auth;
 pub mod authorizer;
 pub mod backend;
 pub mod cluster;
+mod command;
 mod compat;
 pub mod config;
 pub mod consensus;
@@ -30,6 +34,7 @@ pub mod flags;
 pub mod gateway;
 pub mod host;
 pub mod http;
+mod integrity;
 pub mod key_range;
 pub mod leader_leases;
 pub mod lease;
@@ -43,8 +48,13 @@ pub mod middleware;
 pub mod mvcc;
 pub mod net;
 pub mod overview;
+#[doc(hidden)]
+pub mod protocol;
+#[doc(hidden)]
+pub mod repair;
 pub mod revision;
 pub mod run;
+mod scrub;
 pub mod services;
 pub mod snapshot_file;
 pub mod watch;

@@ -51,7 +51,7 @@ pub const MAX_BATCH_COMMANDS: usize = 1_024;
 pub const MAX_BATCH_BYTES: usize = 4 * 1024 * 1024;
 
 /// Batches on their way through consensus at once. The disk syncs one after the other: two half batches take as long
-/// as two whole ones, so commands rather gather while one batch is under way (docs/adr/0024-gathered-beside-the-clients.md).
+/// as two whole ones, so commands rather gather while one batch is under way (docs/design/store.md).
 pub const MAX_BATCHES_IN_FLIGHT: usize = 1;
 
 /// A new member votes once it lacks no more entries than this: some moments of a busy leader's work.
@@ -360,15 +360,42 @@ pub(crate) const ARCHIVE_SMALL_BYTES: u64 = 16 << 20;
 pub(crate) const ARCHIVE_REWRITE_STEP_BYTES: u64 = 64 << 20;
 /// Beyond this size of a batch, the archive's records are written ahead of it, in parts of the same size.
 pub(crate) const ARCHIVE_BATCH_BYTES: usize = 4 << 20;
+
+/// A member can be compared with one that is at most this many entries ahead.
+pub(crate) const RECENT_CHECKSUMS: usize = 32 << 10;
+/// Between two comparisons, unless the election timeout is shorter.
+pub(crate) const COMPARE_INTERVAL: Duration = Duration::from_secs(1);
+/// A comparison waits this long for an answer. The other member waits a third of that for the entry.
+pub(crate) const COMPARE_TIMEOUT: Duration = Duration::from_secs(3);
+/// The leader raises the alarm when no majority has settled a difference for this long.
+pub(crate) const DISPUTE_ALARM_AFTER: Duration = Duration::from_secs(5);
+/// Scrubs that nobody asked for begin no sooner than this after a start, or after a scrub for the same cause.
+pub(crate) const SCRUB_DELAY: Duration = Duration::from_secs(600);
+pub(crate) const SCRUB_DEFAULT_INTERVAL: Duration = Duration::from_secs(6 * 3600);
+/// A scrub works at least this long at a time, and then rests so many times as long. That is about 3 % of a core.
+pub(crate) const SCRUB_STEP: Duration = Duration::from_millis(1);
+pub(crate) const SCRUB_REST_FACTOR: u32 = 32;
+/// Apply may wait this long for a cancelled scrub.
+pub(crate) const SCRUB_LONGEST_REST: Duration = Duration::from_millis(200);
+pub(crate) const SCRUB_PAGE_BYTES: usize = 512 << 10;
+/// Kept for members that finish later.
+pub(crate) const SCRUB_RESULTS: usize = 8;
+/// A member asks this long to be replaced, and then exits.
+pub(crate) const REPAIR_TIMEOUT: Duration = Duration::from_secs(30);
+/// A disk with this many set-aside directories keeps failing, so repairs stop.
+pub(crate) const MAX_SET_ASIDE: usize = 3;
 /// An encoded origin is stored with each change of its transaction.
 pub(crate) const ORIGIN_BYTES: usize = 4 << 10;
 
+/// RocksDB merges at most this much of the values at a time. It is its default.
+pub(crate) const LARGEST_MERGE_BYTES: u64 = 1600 << 20;
 /// A disk with less free space than this may soon be full.
 pub(crate) const TIGHT_DISK_BYTES: u64 = 4 << 30;
 /// The space that writes may need at any moment: one flush and one segment of the log.
 pub(crate) const WRITE_HEADROOM_BYTES: u64 = STATE_WRITE_BUFFER_BYTES as u64 + LOG_SEGMENT_BYTES;
-/// A member reserves this much of a tight disk, but at most one of so many parts.
+/// A member reserves this much of a tight disk, but at most one of so many parts. A start needs the least.
 pub(crate) const RESERVE_BYTES: u64 = 128 << 20;
+pub(crate) const RESERVE_LEAST_BYTES: u64 = WRITE_HEADROOM_BYTES + LOG_SEGMENT_BYTES;
 pub(crate) const RESERVE_DISK_PARTS: u64 = 16;
 /// Between two looks at whether the disk has become tight.
 pub(crate) const RESERVE_INTERVAL: Duration = Duration::from_secs(2);

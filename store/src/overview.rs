@@ -22,6 +22,8 @@ use crate::maintenance::slowness;
 use crate::membership::level_hold;
 
 const KEY: &str = "balsa-overview-bin";
+const DAMAGE_KEY: &str = "balsa-damage-bin";
+const ARCHIVE_BYTES_KEY: &str = "balsa-archive-bytes";
 const SLOW_KEY: &str = "balsa-slow-bin";
 
 /// The cluster as one member sees it.
@@ -71,6 +73,10 @@ pub struct Report {
     pub overview: Option<Overview>,
     /// Describes its disk and each of its peers that stay slow.
     pub slow: Vec<String>,
+    /// What its last scrub found.
+    pub damage: Option<String>,
+    /// The size of its archive on disk.
+    pub archive_bytes: Option<u64>,
 }
 
 #[doc(hidden)]
@@ -87,10 +93,20 @@ where
     let overview = json.and_then(|json| serde_json::from_slice(&json).ok());
     let texts = response.metadata().get_all_bin(SLOW_KEY).iter().filter_map(|value| value.to_bytes().ok());
     let slow = texts.map(|text| String::from_utf8_lossy(&text).into_owned()).collect();
-    Ok(Report { status: response.into_inner(), overview, slow })
+    let damage = response.metadata().get_bin(DAMAGE_KEY).and_then(|value| value.to_bytes().ok());
+    let damage = damage.map(|text| String::from_utf8_lossy(&text).into_owned());
+    let archive_bytes =
+        response.metadata().get(ARCHIVE_BYTES_KEY).and_then(|value| value.to_str().ok()?.parse().ok());
+    Ok(Report { status: response.into_inner(), overview, slow, damage, archive_bytes })
 }
 
-pub(crate) fn attach_slowness(context: &MemberContext, response: &mut MetadataMap) {
+pub(crate) fn attach_report(context: &MemberContext, response: &mut MetadataMap) {
+    if let Some(damage) = &context.mvcc.scrubs().borrow().damage {
+        response.insert_bin(DAMAGE_KEY, MetadataValue::from_bytes(damage.as_bytes()));
+    }
+    if let Some(disk) = context.mvcc.version().backend.disk_usage() {
+        response.insert(ARCHIVE_BYTES_KEY, disk.archive_bytes.into());
+    }
     for slow in slowness::find(context) {
         response.append_bin(SLOW_KEY, MetadataValue::from_bytes(slow.to_string().as_bytes()));
     }

@@ -1,23 +1,28 @@
 //! Runs a member: finds its ids, starts it, serves until it is told to stop, and stops it in order.
 
+use std::convert::Infallible;
 use std::io;
 use std::path::Path;
 use std::time::Duration;
 
+use balsa_base::causes::with_causes;
 use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
-use crate::config::Config;
+use crate::config::{Config, Settings};
 use crate::consensus::raft_thread::RaftThread;
+use crate::consensus::wal::HostDisk;
 use crate::data_dir;
 use crate::maintenance::reserve;
 pub use crate::member::StartError;
-use crate::member::{Ground, Member, connector};
+use crate::member::{Ground, Member, connector, forced};
+use crate::membership::join::JoinError;
 use crate::membership::{id_file, join};
 use crate::net::connect::Connector;
 use crate::net::ports::Ports;
 use crate::net::tls;
+use crate::repair;
 
 /// How long the last readers may keep a database open after the stop.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -31,40 +36,97 @@ pub fn run(
     ready: oneshot::Sender<()>,
     shutdown: CancellationToken,
 ) -> BoxFuture<'static, Result<(), StartError>> {
+    run_with(config.into(), ready, shutdown)
+}
+
+/// Like [`run`]. `ready` does not fire again after a repair.
+#[doc(hidden)]
+pub fn run_with(
+    settings: Settings,
+    ready: oneshot::Sender<()>,
+    shutdown: CancellationToken,
+) -> BoxFuture<'static, Result<(), StartError>> {
     Box::pin(async move {
-        let data_dir = config.data_dir.clone();
-        run_member(config, ready, shutdown)
+        let data_dir = settings.config.data_dir.clone();
+        run_and_repair(settings, ready, shutdown)
             .await
             .inspect_err(|error| reserve::advise_if_full(&data_dir, error))
     })
 }
 
-async fn run_member(
-    config: Config,
+async fn run_and_repair(
+    mut settings: Settings,
     ready: oneshot::Sender<()>,
     shutdown: CancellationToken,
 ) -> Result<(), StartError> {
+    let config = &settings.config;
+    repair::directory::finish(&config.data_dir)
+        .map_err(|source| StartError::DataDir { path: config.data_dir.clone(), source })?;
     data_dir::check(&config.data_dir)?;
     if config.serving.wants_profiles {
         tracing::warn!(
             "--enable-pprof has no effect: there are no Go profiles to serve; use `perf record -p PID`"
         );
     }
-    let config = with_certificates(config)?;
-    let connector = connector(&config)?;
-    let ids = identify(&config, &connector).await?;
+    settings.config = with_certificates(settings.config)?;
+    let mut ready = Some(ready);
+    // A repair fails once the directory was set aside a few times.
+    while let Err(error) = run_member(&settings, &mut ready, &shutdown).await {
+        if !settings.auto_repair || !may_repair(&settings.config, &error) {
+            return Err(error);
+        }
+        tracing::warn!(cause = with_causes(&error), "this member tries to repair itself");
+        match shutdown.run_until_cancelled(repair::run(&settings)).await {
+            Some(Ok(())) => {}
+            Some(Err(failure)) => {
+                tracing::error!("this member cannot repair itself: {}", with_causes(&failure));
+                return Err(error);
+            }
+            None => break,
+        }
+    }
+    Ok(())
+}
+
+fn may_repair(config: &Config, error: &StartError) -> bool {
+    // With that flag, the operator has chosen this member's data.
+    if config.force_new_cluster {
+        return false;
+    }
+    match repair::is_allowed_by_quarantine(&HostDisk, config) {
+        // Any other error, such as a directory in use, came before the member looked at its quarantine.
+        Ok(Some(true)) => {
+            matches!(error, StartError::Consensus(_) | StartError::RaftStopped { .. }) || error.is_data_loss()
+        }
+        Ok(None) => error.is_data_loss(),
+        Ok(Some(false)) | Err(_) => false,
+    }
+}
+
+async fn run_member(
+    settings: &Settings,
+    ready: &mut Option<oneshot::Sender<()>>,
+    shutdown: &CancellationToken,
+) -> Result<(), StartError> {
+    let config = &settings.config;
+    let connector = connector(config)?;
+    let ids = identify(settings, &connector).await?;
+    forced::refuse_repetition(config, &connector).await?;
     let raft_thread = RaftThread::start().map_err(StartError::RaftThread)?;
-    let mut ports = Ports::bind(&config).await?;
-    let member = Member::start(&config, ids, Ground::machine(&config)?, &raft_thread).await?;
-    mark_started(&config, ids)?;
+    let mut ports = Ports::bind(config).await?;
+    let member = Member::start_with(settings, ids, Ground::machine(config)?, &raft_thread).await?;
+    mark_started(config, ids)?;
     let early = member.serve_early(&mut ports, &raft_thread);
+    let (serves, is_serving) = oneshot::channel();
     let outcome = tokio::select! {
-        outcome = member.serve(&config, ports, ready, &shutdown) => outcome,
-        error = join::until_etcd_is_met(&config, &connector, member.consensus()) => Err(error.into()),
+        outcome = member.serve(config, ports, serves, shutdown) => outcome,
+        error = join::until_etcd_is_met(config, &connector, member.consensus()) => Err(error.into()),
+        never = announce(is_serving, ready) => match never {},
         never = reserve::keep(&config.data_dir) => match never {},
+        never = repair::known_peers::keep(&config.data_dir, member.mvcc(), ids.1) => match never {},
     };
     let databases = member.databases.clone();
-    member.stop(&config).await;
+    member.stop(config).await;
     for port in early {
         // A listener task ends with the token and cannot fail otherwise.
         drop(port.await);
@@ -74,7 +136,34 @@ async fn run_member(
     if tokio::time::timeout(CLOSE_TIMEOUT, databases.wait()).await.is_err() {
         tracing::warn!("a database was still in use when the member stopped");
     }
+    // A disk from before an earlier repair has an id that the cluster has removed.
+    if outcome.is_ok() && !shutdown.is_cancelled() {
+        refuse_outdated(settings, ids, &connector).await?;
+    }
     outcome
+}
+
+/// Fails, and so starts a repair, if the other members know this one under other ids.
+async fn refuse_outdated(
+    settings: &Settings,
+    ids: (u64, u64),
+    connector: &Connector,
+) -> Result<(), JoinError> {
+    if !settings.auto_repair {
+        return Ok(());
+    }
+    let known = join::other_ids(&settings.config, ids, &repair::known_peers::all(settings), connector).await;
+    known.map_or(Ok(()), |(_, member_id)| Err(JoinError::AlreadyBootstrapped(member_id)))
+}
+
+async fn announce(is_serving: oneshot::Receiver<()>, ready: &mut Option<oneshot::Sender<()>>) -> Infallible {
+    if is_serving.await.is_ok()
+        && let Some(ready) = ready.take()
+    {
+        // The receiver may have been dropped.
+        let _ = ready.send(());
+    }
+    std::future::pending().await
 }
 
 /// With `--auto-tls` and `--peer-auto-tls`, what they ask for.
@@ -89,7 +178,8 @@ fn with_certificates(mut config: Config) -> Result<Config, StartError> {
 /// Cluster id and member id: from the data directory, or worked out and written there on the first start. Before the ports
 /// are bound, so that members which start together do not wait for one another's pages.
 #[expect(clippy::disallowed_methods, reason = "runs before the member serves")]
-async fn identify(config: &Config, connector: &Connector) -> Result<(u64, u64), StartError> {
+async fn identify(settings: &Settings, connector: &Connector) -> Result<(u64, u64), StartError> {
+    let config = &settings.config;
     let dir = config.data_dir.join("member");
     let unusable = |source| StartError::DataDir { path: dir.clone(), source };
     make_private_dir(&dir).map_err(unusable)?;
@@ -104,7 +194,12 @@ async fn identify(config: &Config, connector: &Connector) -> Result<(u64, u64), 
         // The file is gone, and the log is not: it checks what the flags say.
         (config.cluster_id(), config.own_id())
     } else {
-        join::place(config, connector).await?
+        let ids = join::place(config, connector).await?;
+        // After a restore or a growth, the flags no longer give the cluster's id.
+        if !config.joins_existing_cluster {
+            refuse_outdated(settings, ids, connector).await?;
+        }
+        ids
     };
     id_file::write(&dir, ids).map_err(unusable)?;
     Ok(ids)
@@ -113,7 +208,9 @@ async fn identify(config: &Config, connector: &Connector) -> Result<(u64, u64), 
 /// Now that there is a log, its loss is to be noticed.
 fn mark_started(config: &Config, ids: (u64, u64)) -> Result<(), StartError> {
     let dir = config.data_dir.join("member");
-    id_file::mark_started(&dir, ids).map_err(|source| StartError::DataDir { path: dir, source })
+    id_file::mark_started(&dir, ids)
+        .and_then(|()| forced::remember(config))
+        .map_err(|source| StartError::DataDir { path: dir, source })
 }
 
 /// Readable by its owner alone: it holds every secret of a Kubernetes cluster.

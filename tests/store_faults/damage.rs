@@ -57,7 +57,7 @@ fn one((_, damage, sentence): &Damage) -> Result<()> {
 }
 
 /// Behind the first frames, and before others.
-fn flip_a_bit_of_the_log(dir: &Path) -> Result<()> {
+pub fn flip_a_bit_of_the_log(dir: &Path) -> Result<()> {
     let segment = fs::read_dir(dir.join("wal"))?
         .flatten()
         .map(|entry| entry.path())

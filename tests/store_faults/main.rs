@@ -8,8 +8,10 @@ mod load;
 #[path = "../../store/tests/store/harness/loopback.rs"]
 mod loopback;
 mod members;
+mod past;
 mod pause;
 mod power;
+mod repair;
 mod secrets;
 mod settings;
 mod space;

@@ -27,6 +27,8 @@ pub struct Members {
     dir: TempDir,
     urls: Vec<Urls>,
     starts: usize,
+    /// For all later starts.
+    pub flags: Vec<&'static str>,
 }
 
 impl Members {
@@ -34,7 +36,7 @@ impl Members {
         let dir = tempfile::tempdir().context("make a data directory")?;
         let urls = (0..count).map(|_| Urls::reserve()).collect();
         let processes = (0..count).map(|_| None).collect();
-        Ok(Self { processes, disks: Vec::new(), dir, urls, starts: 0 })
+        Ok(Self { processes, disks: Vec::new(), dir, urls, starts: 0, flags: Vec::new() })
     }
 
     /// Each on a disk that loses whatever was not synced when its power goes.
@@ -69,7 +71,7 @@ impl Members {
         let initial: Vec<_> =
             (0..).zip(&self.urls).map(|(at, urls)| format!("m{at}={}", urls.peer)).collect();
         let mut command = Command::new(env!("CARGO_BIN_EXE_balsa"));
-        command.args(["store", "--snapshot-count", SNAPSHOT_COUNT]);
+        command.args(["store", "--snapshot-count", SNAPSHOT_COUNT]).args(&self.flags);
         command.args(self.urls[member].flags(&name, &self.data_dir(member), &initial.join(",")));
         if let Some((point, number)) = armed {
             command.env(failpoint::VARIABLE, format!("{}={number}", point.name()));

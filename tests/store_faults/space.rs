@@ -8,18 +8,22 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use balsa_lab::workloads::wire;
 use balsa_lab::{eventually, usage};
+use balsa_store::consensus::wal::look::look;
 use balsa_wire::archive::archive_client::ArchiveClient;
 use balsa_wire::archive::{ConfigureRequest, Keep, RangeAtRequest, Rule};
 use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
+use balsa_wire::etcd::etcdserverpb::lease_client::LeaseClient;
 use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
-use balsa_wire::etcd::etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequest, SnapshotRequest};
+use balsa_wire::etcd::etcdserverpb::{
+    CompactionRequest, DeleteRangeRequest, LeaseRevokeRequest, PutRequest, SnapshotRequest,
+};
 use nix::fcntl::{FallocateFlags, fallocate};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sys::statvfs::statvfs;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 
-use crate::alone::Place;
+use crate::alone::{Place, text};
 use crate::load;
 
 const MIB: u64 = 1 << 20;
@@ -91,6 +95,20 @@ fn the_archive_gives_way_when_the_disk_fills_and_a_lower_limit_frees_the_rest() 
 }
 
 #[test]
+fn more_changes_than_the_disk_holds_stop_no_write() -> Result<()> {
+    let disk = Disk::of_mib(600)?;
+    let place = &disk.0;
+    let _member = place.start_serving(&mut place.member(&["--log-level=info"]))?;
+    load::put(&place.endpoint(), "first", "")?;
+    keep_history(place, 0)?;
+    for _ in 0..60 {
+        fill(place, 10)?;
+        delete_and_compact(place)?;
+    }
+    Ok(())
+}
+
+#[test]
 fn a_member_on_a_full_disk_refuses_to_defragment_and_is_shrunk_with_its_reserve() -> Result<()> {
     let disk = Disk::of_mib(2048)?;
     let place = &disk.0;
@@ -100,6 +118,10 @@ fn a_member_on_a_full_disk_refuses_to_defragment_and_is_shrunk_with_its_reserve(
 
     disk.leave_mib(60)?;
     let refusal = format!("{:#}", load::defragment(&place.endpoint()).expect_err("there is no room"));
+    ensure!(refusal.contains("no space: it needs"), "{refusal}");
+    fill(place, 6)?;
+    disk.leave_mib(3)?;
+    let refusal = format!("{:#}", load::defragment(&place.endpoint()).expect_err("the buffers do not fit"));
     ensure!(refusal.contains("no space: it needs"), "{refusal}");
     load::put(&place.endpoint(), "kept", "yes")?;
 
@@ -121,27 +143,58 @@ fn a_member_on_a_full_disk_refuses_to_defragment_and_is_shrunk_with_its_reserve(
 }
 
 #[test]
-fn on_a_tight_disk_a_backup_keeps_the_history_and_a_large_deletion_is_refused() -> Result<()> {
+fn a_disk_that_the_values_have_filled_is_shrunk_with_the_reserve() -> Result<()> {
+    let disk = Disk::of_mib(600)?;
+    let place = &disk.0;
+    let mut member = place.start_serving(&mut place.member(&["--log-level=info"]))?;
+    keep_history(place, 0)?;
+    ensure!(fill(place, 600).is_err());
+    eventually("the member exits", PATIENCE, || member.ended().context("it runs"))?;
+    ensure!(disk.free_bytes()? < 48 * MIB, "a merge of its files has filled the disk");
+    fs::remove_file(place.data_dir().join("member/reserved-space"))?;
+    fs::remove_file(place.path("output"))?;
+
+    let _member = place.start_serving(&mut place.member(&["--log-level=info"]))?;
+    delete_and_compact(place)?;
+    load::defragment(&place.endpoint())?;
+    ensure!(disk.free_bytes()? > 200 * MIB);
+    Ok(())
+}
+
+#[test]
+fn on_a_tight_disk_a_backup_keeps_the_history_and_a_large_lease_drops_it() -> Result<()> {
     let disk = Disk::of_mib(1000)?;
     let place = &disk.0;
     let _member = place.start_serving(&mut place.member(&["--log-level=info"]))?;
     keep_history(place, 0)?;
     let revision = fill(place, 50)?;
     delete_and_compact(place)?;
-    fill(place, 130)?;
+    let lease = load::grant(&place.endpoint(), 600)?;
+    fill_leased(place, 130, lease)?;
     load::defragment(&place.endpoint())?;
     disk.leave_mib(280)?;
 
     load::run(async {
         let channel = load::connect(&place.endpoint());
-        let refusal = KvClient::new(channel.clone()).delete_range(delete_all()).await.expect_err("no room");
-        ensure!(refusal.message().starts_with("no space to archive"), "{refusal}");
         let mut backup = MaintenanceClient::new(channel).snapshot(SnapshotRequest {}).await?.into_inner();
         while backup.message().await?.is_some() {}
-        Ok(())
+        anyhow::Ok(())
     })?;
 
     ensure!(value_at(place, 7, revision)? == value(7));
+
+    eventually("the member has reported its room", PATIENCE, || {
+        let last = look(&place.data_dir().join("member/wal"))?.last(1);
+        ensure!(last.iter().any(|entry| entry.what.contains("reports its room")));
+        Ok(())
+    })?;
+    load::run(async {
+        LeaseClient::new(load::connect(&place.endpoint()))
+            .lease_revoke(LeaseRevokeRequest { id: lease })
+            .await
+    })?;
+    ensure!(load::get(&place.endpoint(), &key(7))?.is_none() && value_at(place, 7, revision).is_err());
+    ensure!(text(&place.path("output")).contains("no room to archive this change"));
     Ok(())
 }
 
@@ -182,12 +235,20 @@ fn key(number: u64) -> String {
 
 /// Returns the last revision.
 fn fill(place: &Place, mib: u64) -> Result<i64> {
+    fill_leased(place, mib, 0)
+}
+
+fn fill_leased(place: &Place, mib: u64, lease: i64) -> Result<i64> {
     load::run(async {
         let mut kv = KvClient::new(load::connect(&place.endpoint()));
         let mut revision = 0;
         for number in 0..mib {
-            let put =
-                PutRequest { key: key(number).into(), value: value(number).into(), ..Default::default() };
+            let put = PutRequest {
+                key: key(number).into(),
+                value: value(number).into(),
+                lease,
+                ..Default::default()
+            };
             revision = kv.put(put).await?.into_inner().header.context("a header")?.revision;
         }
         Ok(revision)
@@ -211,12 +272,8 @@ fn delete_and_compact(place: &Place) -> Result<()> {
 fn keep_history(place: &Place, max_bytes: u64) -> Result<()> {
     let rules = vec![Rule { keep: Keep::Versions.into(), ..Rule::default() }];
     let request = ConfigureRequest { rules, max_bytes, ..Default::default() };
-    eventually("the cluster version allows the archive", PATIENCE, || {
-        load::run(async {
-            ArchiveClient::new(load::connect(&place.endpoint())).configure(request.clone()).await
-        })?;
-        Ok(())
-    })
+    load::run(async { ArchiveClient::new(load::connect(&place.endpoint())).configure(request).await })?;
+    Ok(())
 }
 
 fn value_at(place: &Place, number: u64, revision: i64) -> Result<Vec<u8>> {

@@ -1,4 +1,4 @@
-//! Bounds how often one request wakes the threads of three members (docs/adr/0048-fewer-hand-offs.md).
+//! Bounds how often one request wakes the threads of three members (docs/design/store.md).
 
 use anyhow::{Context, Result, ensure};
 use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;

@@ -1,30 +1,29 @@
-//! `diff` shows the changes between two revisions, also inside JSON values.
+//! `diff` shows the changes between two revisions or times, also inside JSON values.
 //!
 //! Both revisions are listed by key, in pages and without values; values are read of keys that differ alone.
 
-use balsa_store::mvcc::prefix_end;
-use balsa_wire::etcd::etcdserverpb as pb;
-use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
+mod listing;
+
 use balsa_wire::etcd::mvccpb::KeyValue;
 use base64::Engine;
 use bytes::Bytes;
 use serde_json::Value;
 
-use super::connect::{self, Connection};
+use self::listing::{Listing, Reader};
+use super::connect;
 use super::failure::{BAD_FEATURE, Failure};
 use super::flags::{Flags, Format};
 use super::json_patch::{self, Step};
+use super::past::{self, Moment, Past};
 use super::readable::{Readable, ValueFlags, printable};
 use super::{raw_word, say};
 
-const PAGE: i64 = 1_000;
-
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// The older revision
-    from: i64,
-    /// The newer revision; 0 means the current one
-    to: i64,
+    /// The older revision, or a time such as 14:05 or "10m ago"
+    from: Moment,
+    /// The newer revision or time; 0 means the current revision
+    to: Moment,
     /// Compare only keys with this prefix
     #[arg(default_value = "", hide_default_value = true, value_parser = raw_word::parser())]
     prefix: String,
@@ -39,6 +38,8 @@ pub struct Args {
 struct Changed {
     old: Option<KeyValue>,
     new: Option<KeyValue>,
+    /// Who made the last of the changes.
+    writer: Option<String>,
 }
 
 pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
@@ -46,112 +47,38 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
     if !matches!(format, Format::Simple | Format::Json) {
         return Err(Failure::new(BAD_FEATURE, "a diff is printed as simple or json"));
     }
-    let mut kv = connect::kv(flags, connect::any(flags).await?);
-    let to = match args.to {
-        0 => {
-            let request = pb::RangeRequest { key: vec![0].into(), ..pb::RangeRequest::default() };
-            connect::ask(flags, kv.range(request)).await?.header.map_or(0, |header| header.revision)
-        }
-        to => to,
-    };
-    let mut old = Listing::new(&args.prefix, args.from);
-    let mut new = Listing::new(&args.prefix, to);
+    let connection = connect::any(flags).await?;
+    let mut reader =
+        Reader { flags, kv: connect::kv(flags, connection.clone()), past: Past::new(flags, connection) };
+    let mut old = Listing::new(&mut reader, &args.prefix, args.from).await?;
+    let mut new = Listing::new(&mut reader, &args.prefix, args.to).await?;
     let readable = args.values.is_pretty(flags).then(|| args.values.readable(flags));
     let mut rows = Vec::new();
     loop {
-        let changed = match (old.peek(flags, &mut kv).await?, new.peek(flags, &mut kv).await?) {
+        let (before, after) = match (old.peek(&mut reader).await?, new.peek(&mut reader).await?) {
             (None, None) => break,
-            (Some(a), Some(b)) if a.key == b.key => {
-                let pair = (old.take(), new.take());
-                if pair.0.as_ref().map(|kv| kv.mod_revision) == pair.1.as_ref().map(|kv| kv.mod_revision) {
-                    continue;
-                }
-                Changed { old: pair.0, new: pair.1 }
-            }
-            (Some(a), Some(b)) if a.key < b.key => Changed { old: old.take(), new: None },
-            (Some(_), None) => Changed { old: old.take(), new: None },
-            (_, Some(_)) => Changed { old: None, new: new.take() },
+            (Some(a), Some(b)) if a.key == b.key => (old.take(), new.take()),
+            (Some(a), Some(b)) if a.key < b.key => (old.take(), None),
+            (Some(_), None) => (old.take(), None),
+            (_, Some(_)) => (None, new.take()),
         };
-        let changed = if args.keys_only {
-            changed
-        } else {
-            with_values(flags, &mut kv, changed, args.from, to).await?
-        };
+        if before.as_ref().map(|kv| kv.mod_revision) == after.as_ref().map(|kv| kv.mod_revision) {
+            continue;
+        }
+        let mut changed = Changed { old: before, new: after, writer: None };
+        let key = Bytes::copy_from_slice(changed.key());
+        let last = reader.past.last_change(key, old.revision.max(new.revision)).await?;
+        changed.writer = last.as_ref().and_then(past::writer);
+        if !args.keys_only {
+            changed.old = old.with_value(&mut reader, changed.old).await?;
+            changed.new = new.with_value(&mut reader, changed.new).await?;
+        }
         match format {
             Format::Json => rows.push(json(&changed)),
             _ => say(simple(&changed, args.keys_only, readable))?,
         }
     }
     if format == Format::Json { say(Value::Array(rows).to_string() + "\n") } else { Ok(()) }
-}
-
-/// The keys at one revision, in order.
-struct Listing {
-    next: Bytes,
-    end: Bytes,
-    revision: i64,
-    page: std::collections::VecDeque<KeyValue>,
-    more: bool,
-}
-
-impl Listing {
-    fn new(prefix: &str, revision: i64) -> Self {
-        let (next, end) = match prefix {
-            "" => (vec![0].into(), vec![0].into()),
-            prefix => (raw_word::bytes(prefix).into(), prefix_end(&raw_word::bytes(prefix)).into()),
-        };
-        Self { next, end, revision, page: Default::default(), more: true }
-    }
-
-    async fn peek(
-        &mut self,
-        flags: &Flags,
-        kv: &mut KvClient<Connection>,
-    ) -> Result<Option<KeyValue>, Failure> {
-        if self.page.is_empty() && self.more {
-            let request = pb::RangeRequest {
-                key: self.next.clone(),
-                range_end: self.end.clone(),
-                revision: self.revision,
-                limit: PAGE,
-                keys_only: true,
-                ..pb::RangeRequest::default()
-            };
-            let answer = connect::ask(flags, kv.range(request)).await?;
-            self.more = answer.more;
-            if let Some(last) = answer.kvs.last() {
-                self.next = [&last.key[..], &[0]].concat().into();
-            }
-            self.page = answer.kvs.into();
-        }
-        Ok(self.page.front().cloned())
-    }
-
-    fn take(&mut self) -> Option<KeyValue> {
-        self.page.pop_front()
-    }
-}
-
-async fn with_values(
-    flags: &Flags,
-    kv: &mut KvClient<Connection>,
-    changed: Changed,
-    from: i64,
-    to: i64,
-) -> Result<Changed, Failure> {
-    let mut sides = [(changed.old, from), (changed.new, to)];
-    for (side, revision) in &mut sides {
-        if let Some(known) = side {
-            let request = pb::RangeRequest {
-                key: known.key.clone(),
-                revision: *revision,
-                ..pb::RangeRequest::default()
-            };
-            *side = connect::ask(flags, kv.range(request)).await?.kvs.into_iter().next();
-        }
-    }
-    let [(old, _), (new, _)] = sides;
-    Ok(Changed { old, new })
 }
 
 impl Changed {
@@ -179,8 +106,13 @@ impl Changed {
 fn simple(changed: &Changed, keys_only: bool, readable: Option<Readable>) -> String {
     let key = String::from_utf8_lossy(changed.key());
     let revision = |kv: &Option<KeyValue>| kv.as_ref().map_or("-".into(), |kv| kv.mod_revision.to_string());
-    let head =
-        format!("{} {key} ({} -> {})\n", changed.kind(), revision(&changed.old), revision(&changed.new));
+    let head = format!(
+        "{} {key} ({} -> {}){}\n",
+        changed.kind(),
+        revision(&changed.old),
+        revision(&changed.new),
+        past::by(changed.writer.as_ref())
+    );
     if keys_only {
         return head;
     }
@@ -218,5 +150,6 @@ fn json(changed: &Changed) -> Value {
         "old": side(&changed.old),
         "new": side(&changed.new),
         "patch": patch,
+        "by": changed.writer,
     })
 }

@@ -1,5 +1,7 @@
 //! `get` reads a key, a range or a prefix.
 
+pub(crate) mod at;
+
 use balsa_store::mvcc::prefix_end;
 use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
 use balsa_wire::etcd::etcdserverpb::{RangeRequest, RangeResponse};
@@ -8,6 +10,7 @@ use tonic::{Response, Status};
 use super::display::decoded::{self, Parts};
 use super::failure::{BAD_FEATURE, Failure};
 use super::flags::{Flags, Format};
+use super::past::Moment;
 use super::readable::ValueFlags;
 use super::{Answer, connect, print, raw_word, say};
 
@@ -70,11 +73,29 @@ pub(crate) fn stream_flag() -> clap::Arg {
         .help("Read the range in chunks, with the RangeStream call")
 }
 
-pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
-    read(flags, args, false).await
+#[derive(Clone, Copy, Default)]
+pub(crate) enum Source {
+    #[default]
+    Range,
+    Stream,
+    Past(Moment),
 }
 
-pub(crate) async fn read(flags: &Flags, args: Args, is_streamed: bool) -> Result<(), Failure> {
+impl Source {
+    pub(crate) fn of(get: &clap::ArgMatches) -> Source {
+        match get.get_one("at") {
+            Some(moment) => Source::Past(*moment),
+            None if get.get_flag("stream") => Source::Stream,
+            None => Source::Range,
+        }
+    }
+}
+
+pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
+    read(flags, args, Source::Range).await
+}
+
+pub(crate) async fn read(flags: &Flags, args: Args, source: Source) -> Result<(), Failure> {
     let value_only = args.print_value_only;
     let count_only = args.count_only;
     let (is_pretty, readable) = (args.values.is_pretty(flags), args.values.readable(flags));
@@ -90,10 +111,12 @@ pub(crate) async fn read(flags: &Flags, args: Args, is_streamed: bool) -> Result
     if count_only && flags.format() != Format::Fields {
         return Err(Failure::bad_args("--count-only is only for `--write-out=fields`"));
     }
-    let mut client = connect::kv(flags, connect::any(flags).await?);
-    let response = match is_streamed {
-        true => connect::ask(flags, in_chunks(client, request)).await?,
-        false => connect::ask(flags, client.range(request)).await?,
+    let connection = connect::any(flags).await?;
+    let mut client = connect::kv(flags, connection.clone());
+    let response = match source {
+        Source::Range => connect::ask(flags, client.range(request)).await?,
+        Source::Stream => connect::ask(flags, in_chunks(client, request)).await?,
+        Source::Past(moment) => at::read(flags, connection, request, moment).await?,
     };
     if flags.format() == Format::Yaml {
         return response.kvs.iter().try_for_each(|kv| say(decoded::yaml(kv, parts, readable)?));

@@ -17,6 +17,7 @@ use balsa_store::backend::{Backend, BackendError, Column, RocksBackend};
 use balsa_store::consensus::wal::look::{self, EntryLook, Look};
 use balsa_store::data_dir;
 use balsa_store::mvcc::load::{self, Loaded};
+use balsa_wire::archive::StatusResponse;
 
 /// The shortest lease changes no figure that is printed.
 const REPLAY_OPTIONS: ApplyOptions = ApplyOptions { min_lease_ttl_seconds: 1 };
@@ -40,18 +41,34 @@ struct State {
     compact_revision: i64,
     keys: usize,
     leases: usize,
+    level: u32,
+    archive: StatusResponse,
+    quarantine: Option<String>,
     members: Vec<(u64, String)>,
 }
 
 pub fn run(flags: &Flags, args: &Args) -> Result<(), Failure> {
     data_dir::check(&args.data_dir).map_err(|error| unreadable(&args.data_dir, &error))?;
     let member = args.data_dir.join("member");
+    let quarantine =
+        balsa_store::repair::quarantine_cause(&args.data_dir).map_err(|error| unreadable(&member, &error))?;
     let log = look::look(&member.join("wal")).map_err(|error| unreadable(&member, &error))?;
-    let state = state(&member.join("state"), &log).map_err(|error| unreadable(&member, &error))?;
+    let state =
+        state(&member.join("state"), &log, quarantine).map_err(|error| unreadable(&member, &error))?;
     let entries = log.last(args.entries);
     match flags.format() {
-        Format::Json => say(json(&log, &state, &entries)),
-        _ => say(text(&log, &state, &entries)),
+        Format::Json => say(json(&log, &state, &entries))?,
+        _ => say(text(&log, &state, &entries))?,
+    }
+    // A running member may have been writing at that place.
+    let is_lasting = |damage: &String| {
+        look::look(&member.join("wal")).is_ok_and(|again| again.damage().as_ref() == Some(damage))
+    };
+    match log.damage().filter(is_lasting) {
+        Some(damage) => Err(Failure::error(format!(
+            "the raft log is damaged: {damage}; the figures above lack what follows"
+        ))),
+        None => Ok(()),
     }
 }
 
@@ -63,13 +80,13 @@ fn unreadable(member: &Path, error: &dyn std::error::Error) -> Failure {
 fn replay(backend: &Arc<dyn Backend>, log: &Look) -> Result<(), Box<dyn std::error::Error>> {
     let (mut applier, ..) = Applier::open(backend.clone(), REPLAY_OPTIONS)?;
     // The state counts from 1 and the log from 0, so this is the first entry that the state lacks.
-    for batch in log.batches(applier.applied_index()) {
-        applier.apply(&[batch?])?;
+    for batch in log.entries_from(applier.applied_index()) {
+        applier.apply_entries(&[batch?])?;
     }
     Ok(())
 }
 
-fn state(dir: &Path, log: &Look) -> Result<State, BackendError> {
+fn state(dir: &Path, log: &Look, quarantine: Option<String>) -> Result<State, BackendError> {
     let backend: Arc<dyn Backend> = Arc::new(Overlay::new(Arc::new(RocksBackend::open_read_only(dir)?)));
     let applied_index = applier::applied_index(&*backend)?;
     if let Err(error) = replay(&backend, log) {
@@ -93,6 +110,9 @@ fn state(dir: &Path, log: &Look) -> Result<State, BackendError> {
         compact_revision: version.compact_revision,
         keys: version.index.len(),
         leases,
+        level: version.members.level(),
+        archive: backend.read(balsa_store::archive::status)?,
+        quarantine,
         members: version.members.iter().map(|member| (member.member_id, member.name.clone())).collect(),
     })
 }
@@ -124,6 +144,10 @@ fn text(log: &Look, state: &State, entries: &[EntryLook]) -> String {
         state.leases,
         state.replayed_entries,
     );
+    out.push_str(&format!("cluster version   {}\narchive bytes     {}\n", state.level, state.archive.bytes));
+    if let Some(cause) = &state.quarantine {
+        out.push_str(&format!("quarantined       {cause}\n"));
+    }
     for (id, name) in &state.members {
         out.push_str(&format!("member            {id:x} {name}\n"));
     }
@@ -157,6 +181,9 @@ fn json(log: &Look, state: &State, entries: &[EntryLook]) -> String {
         "compact_revision": state.compact_revision,
         "keys": state.keys,
         "leases": state.leases,
+        "cluster_level": state.level,
+        "archive": crate::archive::status::json(&state.archive),
+        "quarantine": state.quarantine,
         "entries": entries,
     })
     .to_string()

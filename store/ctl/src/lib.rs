@@ -5,6 +5,7 @@
 //! Source of flags and texts: etcd 3.4–3.6 `etcdctl/ctlv3`; where the two differ, 3.6 (`docs/reference/balsactl.md` lists where).
 
 pub mod alarm;
+mod archive;
 pub mod auth;
 pub mod bench;
 pub mod check;
@@ -35,6 +36,7 @@ pub mod member_status;
 pub mod mirror;
 pub mod move_leader;
 pub mod offline;
+mod past;
 pub mod progress;
 pub mod put;
 mod raw_word;
@@ -85,7 +87,17 @@ struct Cli {
     #[command(flatten)]
     flags: Flags,
     #[command(subcommand)]
-    verb: Verb,
+    verb: Subcommand,
+}
+
+/// It succeeds [`Verb`], which is released and cannot grow.
+#[derive(Debug, clap::Subcommand)]
+enum Subcommand {
+    #[command(flatten)]
+    Verb(Verb),
+    /// Keep changes and their writers beyond compactions; list, size and trim them
+    #[command(subcommand)]
+    Archive(archive::Verb),
 }
 
 /// The command line, for man pages and shell completion.
@@ -103,8 +115,8 @@ pub fn main_with(decoder: flags::Decoder) -> ExitCode {
     let command = command();
     let words = go_flags::flags_last(&command, std::env::args_os().collect());
     let matches = command.try_get_matches_from(words);
-    let is_streamed =
-        matches.iter().filter_map(|it| it.subcommand_matches("get")).any(|it| it.get_flag("stream"));
+    let source =
+        matches.iter().find_map(|it| it.subcommand_matches("get")).map(get::Source::of).unwrap_or_default();
     let has_timeout =
         matches.iter().any(|it| it.value_source("command_timeout") != Some(ValueSource::DefaultValue));
     let parsed = matches.and_then(|matches| Cli::from_arg_matches(&matches));
@@ -132,7 +144,7 @@ pub fn main_with(decoder: flags::Decoder) -> ExitCode {
             return ExitCode::from(failure::ERROR);
         }
     };
-    let done = runtime.block_on(run(cli, PassedFlags { is_streamed, has_timeout }, decoder));
+    let done = runtime.block_on(run(cli, PassedFlags { source, has_timeout }, decoder));
     // A thread may sit in a read of stdin, which nothing wakes.
     runtime.shutdown_background();
     match done {
@@ -146,9 +158,9 @@ pub fn main_with(decoder: flags::Decoder) -> ExitCode {
     }
 }
 
-/// Records whether the user passed `--stream` and `--command-timeout`. The released public structs cannot gain fields for them.
+/// Records whether the user passed `--stream`, `--at` and `--command-timeout`. The released public structs cannot gain fields for them.
 struct PassedFlags {
-    is_streamed: bool,
+    source: get::Source,
     has_timeout: bool,
 }
 
@@ -156,17 +168,18 @@ async fn run(cli: Cli, passed: PassedFlags, decoder: flags::Decoder) -> Result<(
     let Cli { mut flags, verb } = cli;
     flags.resolve()?;
     flags.decoder = Some(decoder);
-    if flags.format() == flags::Format::Yaml && !matches!(verb, Verb::Get(_)) {
+    if flags.format() == flags::Format::Yaml && !matches!(verb, Subcommand::Verb(Verb::Get(_))) {
         return Err(Failure::new(failure::BAD_FEATURE, "only get is printed as yaml: use -w json"));
     }
     let outcome = match verb {
-        Verb::Get(args) if passed.is_streamed => get::read(&flags, args, true).await,
+        Subcommand::Archive(verb) => archive::run(&flags, verb).await,
+        Subcommand::Verb(Verb::Get(args)) => get::read(&flags, args, passed.source).await,
         // These take long on a large store, so the default does not limit them.
-        verb @ (Verb::Compaction(_) | Verb::Snapshot { .. }) if passed.has_timeout => {
+        Subcommand::Verb(verb @ (Verb::Compaction(_) | Verb::Snapshot { .. })) if passed.has_timeout => {
             let outcome = tokio::time::timeout(flags.command_timeout, verbs::run(&flags, verb)).await;
             outcome.unwrap_or_else(|_| Err(Failure::deadline()))
         }
-        verb => verbs::run(&flags, verb).await,
+        Subcommand::Verb(verb) => verbs::run(&flags, verb).await,
     };
     match outcome {
         Ok(()) => Ok(()),
@@ -197,6 +210,11 @@ mod tests {
 
     use super::*;
 
+    /// Unoptimized, it needs more stack than a test's thread has. The program builds it on its main thread.
+    fn command() -> clap::Command {
+        std::thread::Builder::new().stack_size(4 << 20).spawn(super::command).unwrap().join().unwrap()
+    }
+
     fn parse(line: &[u8]) -> Result<Cli, clap::Error> {
         let words = [&b"balsactl"[..]].into_iter().chain(line.split(|byte| *byte == b' '));
         let words =
@@ -207,24 +225,33 @@ mod tests {
     #[test]
     fn flags_may_repeat_and_stand_before_the_subcommand() {
         let line = b"--endpoints a --user put --limit -1 --prefix -w json get k --limit=2 --endpoints b,c -w fields --prefix";
-        let Cli { flags, verb: Verb::Get(get) } = parse(line).unwrap() else { panic!("it is a get") };
+        let Cli { flags, verb: Subcommand::Verb(Verb::Get(get)) } = parse(line).unwrap() else {
+            panic!("it is a get")
+        };
         assert_eq!(flags.endpoints, ["a", "b", "c"]);
         assert_eq!((flags.user.as_deref(), flags.write_out.as_str()), (Some("put"), "fields"));
         assert_eq!((get.keys, get.limit, get.prefix), (vec!["k".to_owned()], 2, true));
 
         let nested = parse(b"--keys lease --hex timetolive 1").unwrap();
         assert!(nested.flags.hex);
-        assert!(matches!(nested.verb, Verb::Lease { verb: lease::Verb::Timetolive { keys: true, .. } }));
+        assert!(matches!(
+            nested.verb,
+            Subcommand::Verb(Verb::Lease { verb: lease::Verb::Timetolive { keys: true, .. } })
+        ));
         assert_eq!(parse(b"--nope get k").unwrap_err().kind(), ErrorKind::UnknownArgument);
         assert_eq!(parse(b"nope get k").unwrap_err().kind(), ErrorKind::InvalidSubcommand);
     }
 
     #[test]
     fn keys_values_and_commands_may_hold_any_bytes() {
-        let Verb::Put(args) = parse(b"put k\xff \xc3").unwrap().verb else { panic!("it is a put") };
+        let Subcommand::Verb(Verb::Put(args)) = parse(b"put k\xff \xc3").unwrap().verb else {
+            panic!("it is a put")
+        };
         let request = put::request(args, false).unwrap();
         assert_eq!((&request.key[..], &request.value[..]), (&b"k\xff"[..], &b"\xc3"[..]));
-        let Verb::Get(args) = parse(b"get --prefix k\xfe").unwrap().verb else { panic!("it is a get") };
+        let Subcommand::Verb(Verb::Get(args)) = parse(b"get --prefix k\xfe").unwrap().verb else {
+            panic!("it is a get")
+        };
         assert_eq!(get::request(args).unwrap().range_end, &b"k\xff"[..]);
         let lines: [&[u8]; 8] = [
             b"del \xff",
@@ -243,6 +270,6 @@ mod tests {
 
     #[test]
     fn the_command_line_is_well_formed() {
-        super::command().debug_assert();
+        command().debug_assert();
     }
 }

@@ -8,13 +8,14 @@ use super::failure::{BAD_FEATURE, Failure};
 use super::flags::{Flags, Format};
 use super::{connect, display, say};
 
-const HEAD: [&str; 7] = ["ID", "NAME", "ROLE", "HEARD", "LAG", "LEVEL", "HOLDS LEVEL"];
+const HEAD: [&str; 8] = ["ID", "NAME", "ROLE", "HEARD", "LAG", "LEVEL", "HOLDS LEVEL", "ARCHIVE ON DISK"];
 
 /// The answer of one member.
 struct Answered {
     id: u64,
     leader: u64,
     overview: Overview,
+    archive_bytes: Option<u64>,
 }
 
 #[derive(Serialize)]
@@ -24,6 +25,7 @@ struct Row<'a> {
     is_leader: bool,
     /// Known only of members that answered.
     holds_level: Option<bool>,
+    archive_disk_bytes: Option<u64>,
 }
 
 pub async fn run(flags: &Flags) -> Result<(), Failure> {
@@ -39,11 +41,16 @@ pub async fn run(flags: &Flags) -> Result<(), Failure> {
     let Some(best) = answers.iter().max_by_key(|answer| answer.id == answer.leader) else {
         return Err(Failure::error(failure.map_or("no endpoint is given", |failure| &failure.text)));
     };
-    let holds = |id| answers.iter().find(|answer| answer.id == id).map(|answer| answer.overview.holds_level);
+    let answer_of = |id| answers.iter().find(|answer| answer.id == id);
     let Overview { cluster_level, members, .. } = &best.overview;
     let rows: Vec<Row<'_>> = members
         .iter()
-        .map(|member| Row { member, is_leader: member.id == best.leader, holds_level: holds(member.id) })
+        .map(|member| Row {
+            member,
+            is_leader: member.id == best.leader,
+            holds_level: answer_of(member.id).map(|answer| answer.overview.holds_level),
+            archive_disk_bytes: answer_of(member.id).and_then(|answer| answer.archive_bytes),
+        })
         .collect();
     if flags.format() == Format::Json {
         return say(format!("{}\n", serde_json::json!({"cluster_level": cluster_level, "members": rows})));
@@ -54,17 +61,22 @@ pub async fn run(flags: &Flags) -> Result<(), Failure> {
 
 /// Gives up after the dial timeout, so that a dead member does not keep the others' answers waiting.
 async fn ask(flags: &Flags, endpoint: &str) -> Result<Answered, Failure> {
-    let asked = async { Ok::<_, Failure>(overview::ask(&mut maintenance(flags, endpoint).await?).await?) };
-    let (status, overview) =
+    let asked = async { Ok::<_, Failure>(overview::report(&mut maintenance(flags, endpoint).await?).await?) };
+    let overview::Report { status, overview, archive_bytes, .. } =
         tokio::time::timeout(flags.dial_timeout, asked).await.map_err(|_| Failure::deadline())??;
     let overview = overview.ok_or_else(|| {
         Failure::error("an etcd or an older Balsa reports no levels: use `endpoint status --cluster`")
     })?;
-    Ok(Answered { id: status.header.map_or(0, |header| header.member_id), leader: status.leader, overview })
+    Ok(Answered {
+        id: status.header.map_or(0, |header| header.member_id),
+        leader: status.leader,
+        overview,
+        archive_bytes,
+    })
 }
 
 fn cells(row: &Row<'_>) -> Vec<String> {
-    let Row { member, is_leader, holds_level } = *row;
+    let Row { member, is_leader, holds_level, archive_disk_bytes } = *row;
     let roles = [(member.is_witness, "witness"), (member.is_learner, "learner"), (is_leader, "leader")];
     let roles: Vec<&str> = roles.into_iter().filter_map(|(has, role)| has.then_some(role)).collect();
     vec![
@@ -76,6 +88,7 @@ fn cells(row: &Row<'_>) -> Vec<String> {
         or_dash(member.lag_entries.filter(|_| member.is_heard == Some(true))),
         member.level.to_string(),
         or_dash(holds_level),
+        or_dash(archive_disk_bytes.map(display::simple::human_size)),
     ]
 }
 

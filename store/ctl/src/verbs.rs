@@ -13,7 +13,7 @@ use super::{
 #[derive(Debug, Subcommand)]
 pub enum Verb {
     /// Read a key, a range or a prefix
-    #[command(arg = get::stream_flag())]
+    #[command(arg = get::stream_flag(), arg = get::at::flag())]
     Get(get::Args),
     /// Write a key
     Put(put::Args),
@@ -83,15 +83,15 @@ pub enum Verb {
         #[command(subcommand)]
         verb: check::Verb,
     },
-    /// Show all retained versions of a key with their times, newest first
+    /// Show all retained and archived versions of a key with their times and writers, newest first
     History(history::Args),
-    /// Show the changes between two revisions
+    /// Show the changes between two revisions or times
     Diff(diff::Args),
     /// Show members, rates and the largest prefixes, refreshed continuously
     Top(top::Args),
     /// Summarize a member's data directory without starting a server
     Inspect(inspect::Args),
-    /// Check that the members agree on hashes, revisions and Raft positions
+    /// Check that the members agree on their data, their archives and their Raft positions
     Verify(verify::Args),
     /// Print a hash of the key history in a snapshot file
     Hashkv(hashkv::Args),

@@ -1,5 +1,7 @@
 //! `verify` checks that the members agree on hashes, revisions and Raft positions.
 
+mod scrub;
+
 use balsa_wire::etcd::etcdserverpb as pb;
 
 use super::endpoint::{chosen, each, hash_kv_of, status_of};
@@ -15,7 +17,7 @@ const ATTEMPTS: usize = 5;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Contact every member of the cluster instead of only --endpoints
+    /// Contact every member of the cluster instead of only --endpoints. The scrub always covers all members
     #[arg(long)]
     cluster: bool,
 }
@@ -42,7 +44,15 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
         }
     }
     hash(flags, &mut members, &mut findings).await;
+    if findings.iter().any(|finding| finding.ends_with(&balsa_store::Error::PermissionDenied.to_string())) {
+        return Err(Failure::error("verify needs the role root"));
+    }
     findings.extend(judge(&members));
+    findings.extend(
+        scrub::findings(flags)
+            .await
+            .unwrap_or_else(|failure| vec![format!("the scrub failed: {}", failure.text)]),
+    );
     let text = match format {
         Format::Json => json(&members, &findings),
         _ => {
@@ -62,8 +72,8 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
 
 /// Hashes of all members at the greatest revision that all of them have, if they can be compared.
 async fn hash(flags: &Flags, members: &mut [Member], findings: &mut Vec<String>) {
-    let Some(revision) = members.iter().map(|member| revision(&member.status)).min() else { return };
     for attempt in 1..=ATTEMPTS {
+        let Some(revision) = members.iter().map(|member| revision(&member.status)).min() else { return };
         let endpoints: Vec<String> = members.iter().map(|member| member.endpoint.clone()).collect();
         let answers = each(&endpoints, |endpoint| hash_kv_of(flags, endpoint, revision)).await;
         let mut failed = Vec::new();
@@ -84,6 +94,12 @@ async fn hash(flags: &Flags, members: &mut [Member], findings: &mut Vec<String>)
             }
             findings.extend(failed);
             return;
+        }
+        // That revision may be compacted by now.
+        for member in members.iter_mut() {
+            if let Ok(status) = status_of(flags, &member.endpoint).await {
+                member.status = status;
+            }
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Infers from `metadata.managedFields` which field manager wrote a version of a Kubernetes object.
 //!
-//! The store records no writer, and its only client would be the apiserver anyway. Writes that leave no trace in
+//! It serves where the archive has no record of the change, and with etcd. Writes that leave no trace in
 //! `managedFields`, such as bindings and deletions, have no known writer.
 
 use serde_json::Value;

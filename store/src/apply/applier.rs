@@ -1,16 +1,16 @@
 //! The owner of the state: applies entries, keeps the applied position, makes and installs checkpoints.
 
+use std::borrow::Cow;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
+use balsa_wire::archive::Origin;
 use balsa_wire::store::command::Op;
-use balsa_wire::store::{Command, CommandBatch};
 use bytes::Bytes;
 
-use super::archive::{self, Opened};
 use super::command::{self, Core, Reply};
-use super::members;
+use super::{action, members};
 use crate::archive::recorder::Recorder;
 use crate::auth::SimpleTokens;
 use crate::backend::{Backend, BackendError, Column, WriteBatch};
@@ -19,13 +19,15 @@ use crate::error::Error;
 use crate::failpoint::{self, Point};
 use crate::lease::Lessor;
 use crate::limits::DEFAULT_TOKEN_TTL;
-use crate::mvcc::Mvcc;
 use crate::mvcc::codec::{self, Kind};
 use crate::mvcc::compaction::{Job, Remover};
-use crate::mvcc::load::{self, APPLIED_INDEX, APPLIED_LOG_ID, Loaded, MEMBERSHIP};
+use crate::mvcc::load::{self, APPLIED_CHECKSUM, APPLIED_INDEX, APPLIED_LOG_ID, Loaded, MEMBERSHIP};
 use crate::mvcc::read::ReadError;
 use crate::mvcc::saved_index::IndexSaver;
 use crate::mvcc::write::{Changed, Writer};
+use crate::mvcc::{Mvcc, checksum};
+use crate::protocol::{Batch, Command};
+use crate::scrub::Scrubber;
 use crate::watch::WatchHub;
 
 /// Where an entry stands in the raft log; travels in the same batch as what the entry does.
@@ -90,6 +92,7 @@ pub struct Applier {
     remover: Remover,
     index_saver: IndexSaver,
     recorder: Recorder,
+    scrubber: Scrubber,
     position: Position,
     /// The last compaction that was handed to the remover.
     compaction: i64,
@@ -98,6 +101,7 @@ pub struct Applier {
 #[derive(Debug, Clone, Default)]
 struct Position {
     log_index: u64,
+    checksum: u32,
     log_id: Option<Bytes>,
     membership: Option<Bytes>,
 }
@@ -111,6 +115,7 @@ impl Applier {
         level::check(version.members.level())?;
         let position = load_position(&*backend)?;
         let mvcc = Mvcc::new(version.clone(), compact_finished);
+        mvcc.checksums().reset(position.log_index, position.checksum);
         let hub = WatchHub::new(mvcc.clone());
         let lessor = Lessor::load(&version)?;
         let remover = Remover::spawn(mvcc.clone()).map_err(OpenError::Thread)?;
@@ -123,6 +128,7 @@ impl Applier {
         let applier = Applier {
             core,
             recorder,
+            scrubber: Scrubber::default(),
             mvcc: mvcc.clone(),
             hub: hub.clone(),
             remover,
@@ -148,10 +154,16 @@ impl Applier {
         self.position.log_index
     }
 
-    /// Applies entries in log order, in one batch. Replies: one list per entry, one reply per command.
-    pub fn apply(
+    /// Without this, an entry that asks for a scrub starts none.
+    pub(crate) fn enable_scrubs(&mut self) {
+        self.scrubber.enable(self.mvcc.clone());
+    }
+
+    /// Applies entries in log order. Replies: one list per entry, one reply per command.
+    #[doc(hidden)]
+    pub fn apply_entries(
         &mut self,
-        entries: &[(AppliedPosition, CommandBatch)],
+        entries: &[(AppliedPosition, Batch)],
     ) -> Result<Vec<Vec<Result<Reply, Error>>>, FatalError> {
         let mut replies = Vec::with_capacity(entries.len());
         let mut changes = Vec::new();
@@ -164,6 +176,12 @@ impl Applier {
             if position.membership.is_some() {
                 self.position.membership.clone_from(&position.membership);
             }
+            self.mvcc.checksums().push(position.log_index, self.position.checksum);
+            // All members must scrub the state after the same entry.
+            if self.scrubber.is_requested() {
+                self.commit(std::mem::take(&mut changes), self.position.membership.clone())?;
+                self.scrubber.start(position.log_index);
+            }
         }
         let membership = entries.iter().rev().find_map(|(position, _)| position.membership.clone());
         self.commit(changes, membership)?;
@@ -173,15 +191,15 @@ impl Applier {
     fn apply_batch(
         &mut self,
         log_index: u64,
-        batch: &CommandBatch,
+        batch: &Batch,
         changes: &mut Vec<Vec<Changed>>,
     ) -> Result<Vec<Result<Reply, Error>>, FatalError> {
-        level::check(batch.level)?;
+        level::check(batch.level())?;
         let in_force = self.core.writer.members().level();
         // A new leader may not have applied yet what raised the level, and seals its first batches with a lower one.
-        self.core.batch_level = batch.level.max(in_force);
-        if batch.level > in_force {
-            members::raise_level(&mut self.core, batch.level);
+        self.core.batch_level = batch.level().max(in_force);
+        if batch.level() > in_force {
+            members::raise_level(&mut self.core, batch.level());
         }
         let mut replies = Vec::with_capacity(batch.commands.len());
         for command in &batch.commands {
@@ -201,15 +219,25 @@ impl Applier {
         command: &Command,
         changes: &mut Vec<Vec<Changed>>,
     ) -> Result<Reply, ReadError> {
-        let (command, origin) = match archive::open(&mut self.core, &mut self.recorder, command) {
-            Opened::Command(command, origin) => (command, origin),
-            Opened::Applied(reply) => return Ok(reply?),
-        };
-        let reply = command::apply(&mut self.core, log_index, &command);
-        self.count_command(command.op.as_ref(), reply.as_ref().ok());
-        let changed = self.core.finish(command.unix_ms);
+        if let Some(action) = &command.action {
+            action::apply(&mut self.core, &mut self.recorder, &mut self.scrubber, command, action)?;
+            return Ok(Reply::Done);
+        }
+        let written = self.core.writer.batch().len();
+        let reply = command::apply(&mut self.core, log_index, &command.base);
+        if self.core.batch_level >= level::INTEGRITY {
+            let records = &self.core.writer.batch().changes()[written..];
+            self.position.checksum = checksum::extend(self.position.checksum, records);
+        }
+        self.count_command(command.base.op.as_ref(), reply.as_ref().ok());
+        let changed = self.core.finish(command.base.unix_ms);
         if !changed.is_empty() {
-            self.recorder.record(&mut self.core.writer, &changed, &origin, command.unix_ms)?;
+            self.recorder.record(
+                &mut self.core.writer,
+                &changed,
+                &origin_of(command),
+                command.base.unix_ms,
+            )?;
             changes.push(changed);
         }
         reply
@@ -299,6 +327,8 @@ impl Applier {
         let Loaded { version, compact_finished, made_unix_ms } =
             load::load(&backend).map_err(FatalError::Install)?;
         self.position = load_position(&*backend).map_err(FatalError::Install)?;
+        self.scrubber.forget();
+        self.mvcc.checksums().reset(self.position.log_index, self.position.checksum);
         self.recorder = Recorder::load(&*backend, self.mvcc.clone()).map_err(FatalError::Install)?;
         self.index_saver = IndexSaver::load(&version).map_err(FatalError::Install)?;
         self.core.lessor.reload(&version).map_err(FatalError::Install)?;
@@ -331,8 +361,18 @@ impl Syncer {
     }
 }
 
+fn origin_of(Command { base, origin, .. }: &Command) -> Cow<'_, Origin> {
+    if let Some(origin) = origin {
+        return Cow::Borrowed(origin);
+    }
+    let is_expiry = base.by_server && matches!(base.op, Some(Op::LeaseRevoke(_)));
+    let actor = if is_expiry { "lease-expiry" } else { "" };
+    Cow::Owned(Origin { user: base.user.clone(), actor: actor.to_owned(), ..Origin::default() })
+}
+
 fn put_position(batch: &mut WriteBatch, position: &Position, new_membership: Option<Bytes>) {
     batch.put(Column::Meta, APPLIED_INDEX, codec::i64_value(position.log_index as i64));
+    batch.put(Column::Meta, APPLIED_CHECKSUM, codec::i64_value(position.checksum.into()));
     if let Some(log_id) = &position.log_id {
         batch.put(Column::Meta, APPLIED_LOG_ID, log_id.clone());
     }
@@ -355,6 +395,7 @@ fn load_position(backend: &dyn Backend) -> Result<Position, BackendError> {
     };
     Ok(Position {
         log_index: log_index as u64,
+        checksum: backend.read(|view| load::number(view, APPLIED_CHECKSUM))?.unwrap_or(0) as u32,
         log_id: backend.get(Column::Meta, APPLIED_LOG_ID)?,
         membership: backend.get(Column::Meta, MEMBERSHIP)?,
     })

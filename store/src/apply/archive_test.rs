@@ -1,28 +1,34 @@
 //! Compares the archive with what the store served at each revision, across compactions, restarts, snapshots and trimming.
 
 use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use balsa_wire::archive::envelope::{Content, Erase};
+use balsa_wire::archive::envelope::Erase;
 use balsa_wire::archive::{
     Change, ChangesRequest, ConfigureRequest, Keep, Origin, Policy, RangeAtRequest, Rule,
 };
-use balsa_wire::etcd::etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequest, RangeRequest};
+use balsa_wire::etcd::etcdserverpb::{
+    AuthRoleAddRequest, CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, PutRequest, RangeRequest,
+};
 use balsa_wire::etcd::mvccpb::KeyValue;
 use balsa_wire::store::command::Op;
-use balsa_wire::store::{Command, CommandBatch};
 use bytes::Bytes;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
 use super::{AppliedPosition, Applier, ApplyOptions};
-use crate::archive::{ArchiveError, changes, envelope, policy, range_at, timeline};
+use crate::archive::{ArchiveError, changes, policy, range_at, timeline};
+use crate::auth::Caller;
 use crate::backend::{ARCHIVE_START, Backend, Column, MemoryBackend, RocksBackend, View, WriteBatch};
-use crate::cluster::level::ARCHIVE;
+use crate::cluster::level::LEVEL;
 use crate::host;
 use crate::limits::ARCHIVE_SCAN_RECORDS;
 use crate::mvcc::Mvcc;
+use crate::protocol::command::Action;
+use crate::protocol::{Batch, Command, Digest};
 use crate::revision::Revision;
+use crate::scrub::digest;
 
 const KEYS: [&str; 4] = ["/k/a", "/k/a\0", "/k/ab", "/k/b"];
 
@@ -30,7 +36,7 @@ struct Member {
     applier: Applier,
     mvcc: Mvcc,
     unix_ms: i64,
-    log: Vec<(AppliedPosition, CommandBatch)>,
+    log: Vec<(AppliedPosition, Batch)>,
 }
 
 impl Member {
@@ -46,22 +52,34 @@ impl Member {
     }
 
     fn apply(&mut self, op: Op) {
+        self.submit(Command::of_op(Caller::Nobody, op));
+    }
+
+    fn act(&mut self, action: Action) {
+        self.submit(Command::of_action(Caller::Server, action));
+    }
+
+    fn digest(&self) -> Digest {
+        self.read(|view| digest::of(view, &self.mvcc.version(), &mut || ControlFlow::Continue(()))).unwrap()
+    }
+
+    fn submit(&mut self, mut command: Command) {
         self.unix_ms += 1000;
         let position =
             AppliedPosition { log_index: self.log.len() as u64 + 1, log_id: "id".into(), membership: None };
-        let command = Command { op: Some(op), unix_ms: self.unix_ms, ..Command::default() };
-        self.log.push((position, CommandBatch { commands: vec![command], level: ARCHIVE }));
-        self.applier.apply(&self.log[self.log.len() - 1..]).unwrap().remove(0).remove(0).unwrap();
+        command.base.unix_ms = self.unix_ms;
+        self.log.push((position, Batch { level: Some(LEVEL), ..Batch::of(vec![command]) }));
+        self.applier.apply_entries(&self.log[self.log.len() - 1..]).unwrap().remove(0).remove(0).unwrap();
     }
 
     fn put(&mut self, key: &'static str, value: impl Into<Bytes>) {
         let put = Op::Put(PutRequest { key: key.into(), value: value.into(), ..Default::default() });
         let user = format!("user-{}", self.mvcc.revision() + 1);
-        self.apply(envelope::attributed(put, Origin { user, cause: 3, ..Default::default() }));
+        self.submit(attributed(put, Origin { user, cause: 3, ..Default::default() }));
     }
 
     fn configure(&mut self, request: ConfigureRequest) {
-        self.apply(envelope::seal(Content::Configure(request)));
+        self.act(Action::Configure(request));
     }
 
     fn keep(&mut self, prefix: &'static str, keep: Keep) {
@@ -81,7 +99,7 @@ impl Member {
         if let Some(horizon) =
             self.read(|view| timeline::due_horizon(view, self.mvcc.revision(), self.unix_ms)).unwrap()
         {
-            self.apply(envelope::seal(Content::Trim(horizon)));
+            self.act(Action::Trim(horizon));
         }
         while timeline::sweep(&*self.mvcc.version().backend, Revision::new(0, 0)).unwrap().is_some() {}
     }
@@ -156,7 +174,7 @@ impl Member {
             6 => self.trim(),
             7 => {
                 let positions = self.read(|view| changes::oldest(view, key.as_bytes(), 0, revision)).unwrap();
-                self.apply(envelope::seal(Content::Erase(Erase { key: key.into(), positions })));
+                self.act(Action::Erase(Erase { key: key.into(), positions }));
                 let live = self.list();
                 served.values_mut().for_each(|list| list.retain(|kv| kv.key != key || live.contains(kv)));
             }
@@ -169,6 +187,10 @@ impl Member {
         }
         served.insert(self.mvcc.revision(), self.list());
     }
+}
+
+fn attributed(op: Op, origin: Origin) -> Command {
+    Command { origin: Some(origin), ..Command::of_op(Caller::Nobody, op) }
 }
 
 type Served = BTreeMap<i64, Vec<KeyValue>>;
@@ -218,10 +240,30 @@ proptest! {
 
         // This member applies the whole log in one batch, and never restarts or sweeps.
         let mut other = Member::open(Arc::new(MemoryBackend::new()));
-        other.applier.apply(&member.log).unwrap();
+        other.applier.apply_entries(&member.log).unwrap();
         check(&other, &served);
         prop_assert_eq!(other.changes(""), member.changes(""));
+        prop_assert_eq!(other.digest(), member.digest());
+        prop_assert_eq!(other.mvcc.checksums().newest(), member.mvcc.checksums().newest());
     }
+}
+
+/// Members of different releases compare these numbers, so other ones need a new cluster version.
+#[test]
+fn the_checksum_and_the_digest_of_cluster_version_3_stay_the_same() {
+    let mut member = Member::keeping(Keep::Versions);
+    member.apply(Op::LeaseGrant(LeaseGrantRequest { ttl: 60, id: 7 }));
+    member.apply(Op::RoleAdd(AuthRoleAddRequest { name: "reader".into() }));
+    for (key, value) in [(KEYS[0], "one"), (KEYS[0], "two"), (KEYS[1], "three")] {
+        member.put(key, value);
+    }
+    member.apply(Op::Compaction(CompactionRequest { revision: 3, physical: false }));
+    member.apply(Op::DeleteRange(DeleteRangeRequest { key: KEYS[1].into(), ..Default::default() }));
+    let Digest { keys, leases, users, archive } = member.digest();
+    assert_eq!(
+        [member.mvcc.checksums().newest().1, keys, leases, users, archive],
+        [517052086, 3441073270, 3722507099, 3578419860, 1974058650]
+    );
 }
 
 #[test]
@@ -230,8 +272,8 @@ fn changes_of_one_action_are_skipped_in_bounded_pages() {
     for (value, reports) in [("first", ARCHIVE_SCAN_RECORDS), ("second", 2), ("third", 1)] {
         member.put(KEYS[0], value);
         let put = Op::Put(PutRequest { key: KEYS[0].into(), value: "progress".into(), ..Default::default() });
-        let report = envelope::attributed(put, Origin { action: "status".into(), ..Default::default() });
-        (0..reports).for_each(|_| member.apply(report.clone()));
+        let report = attributed(put, Origin { action: "status".into(), ..Default::default() });
+        (0..reports).for_each(|_| member.submit(report.clone()));
     }
     let page = |key: &'static str, from| {
         let request = ChangesRequest {
@@ -341,6 +383,6 @@ fn records_ahead_of_their_batch_do_not_count_and_a_start_removes_them() {
 
     let mut restarted = Member::open(backend);
     assert_eq!(restarted.records(), records);
-    restarted.applier.apply(&finished.log[crashed.log.len()..]).unwrap();
+    restarted.applier.apply_entries(&finished.log[crashed.log.len()..]).unwrap();
     assert_eq!(restarted.records(), finished.records());
 }

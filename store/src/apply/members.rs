@@ -21,6 +21,16 @@ pub fn remove(core: &mut Core, id: u64) -> Result<Reply, Error> {
     change(core, |table| table.remove(id))
 }
 
+pub(super) fn replace(core: &mut Core, old_id: u64, member_id: u64) -> Result<(), Error> {
+    let replaced = change(core, |table| {
+        let MemberRecord { peer_urls, is_learner, .. } =
+            table.get(old_id).ok_or(Error::MemberNotFound)?.clone();
+        table.remove(old_id)?;
+        table.add(MemberRecord { member_id, peer_urls, is_learner, ..MemberRecord::default() }, 0)
+    });
+    replaced.map(drop)
+}
+
 pub fn update(core: &mut Core, request: &MemberUpdate) -> Result<Reply, Error> {
     change(core, |table| table.update(request.member_id, request.peer_urls.clone()))
 }

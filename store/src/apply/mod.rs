@@ -6,9 +6,9 @@
 //! In: entries in log order. Out: one reply per command. All entries of one call reach the backend in one write batch
 //! with the position of the last; only then are they visible to readers and watchers.
 
+mod action;
 pub mod alarm;
 pub mod applier;
-mod archive;
 #[cfg(test)]
 mod archive_test;
 pub mod auth;

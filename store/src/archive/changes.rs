@@ -13,12 +13,20 @@ use crate::limits::{ARCHIVE_PAGE_BYTES, ARCHIVE_PAGE_RECORDS, ARCHIVE_SCAN_RECOR
 use crate::revision::Revision;
 
 pub fn read(view: &dyn View, request: &ChangesRequest) -> Result<ChangesResponse, ArchiveError> {
-    let policy = policy::load(view)?;
+    read_under(view, &policy::load(view)?, request)
+}
+
+/// `policy` is that of the view.
+pub fn read_under(
+    view: &dyn View,
+    policy: &Policy,
+    request: &ChangesRequest,
+) -> Result<ChangesResponse, ArchiveError> {
     let from = request.from.map_or(record::NEWEST, record::revision).min(record::newest(view)?);
     if request.key.is_empty() {
-        of_all(view, &policy, request, from)
+        of_all(view, policy, request, from)
     } else {
-        of_key(view, &policy, request, from)
+        of_key(view, policy, request, from)
     }
 }
 

@@ -12,17 +12,29 @@
 //! Nothing but the policy is held in memory.
 
 pub(crate) mod changes;
-pub(crate) mod envelope;
 pub(crate) mod policy;
 pub(crate) mod range_at;
 mod record;
 pub(crate) mod recorder;
+pub(crate) mod room;
 pub(crate) mod timeline;
 mod undo;
 
-pub(crate) use record::{newest, revision_in, subject};
+pub(crate) use record::{first_key_from, newest, revision_in, subject};
 
-use crate::backend::BackendError;
+use balsa_wire::archive::StatusResponse;
+
+use crate::backend::{BackendError, View};
+
+/// The policy and the size, for tools that read a data directory.
+pub fn status(view: &dyn View) -> Result<StatusResponse, BackendError> {
+    let policy = policy::load(view)?;
+    Ok(StatusResponse {
+        bytes: timeline::bytes(view, &policy)?,
+        revision: newest(view)?.main,
+        policy: Some(policy),
+    })
+}
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ArchiveError {

@@ -126,3 +126,11 @@ pub fn position(at: Revision) -> Position {
 pub fn revision(position: Position) -> Revision {
     Revision::new(position.revision.max(0), position.sub)
 }
+
+/// The first key at or after `from` that has an undo record.
+pub fn first_key_from(view: &dyn View, from: &[u8]) -> Result<Option<Vec<u8>>, BackendError> {
+    let lower = undo_prefix(from);
+    let mut cursor = view.cursor(Column::Meta, &lower, UNDOS_END);
+    cursor.seek(&lower)?;
+    cursor.item().map(|(at, _)| user_key(at)).transpose()
+}

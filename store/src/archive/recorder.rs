@@ -6,6 +6,7 @@ use balsa_wire::archive::{ConfigureRequest, Election, Keep, Moment, Origin, Poli
 use prost::Message;
 
 use super::record::{self, Entry, Undo};
+use super::room::Rooms;
 use super::undo::Packer;
 use super::{policy, timeline};
 use crate::backend::{Backend, BackendError, Column, WriteBatch};
@@ -18,6 +19,7 @@ use crate::revision::Revision;
 
 #[derive(Debug)]
 pub struct Recorder {
+    pub rooms: Rooms,
     mvcc: Mvcc,
     policy: Policy,
     /// The offset of the next entry.
@@ -37,7 +39,8 @@ impl Recorder {
         })?;
         let unix_ms = last.unix_ms.max(policy::horizon(&policy).unix_ms);
         mvcc.publish_archive_policy(&policy);
-        Ok(Self { mvcc, policy, offset: last.offset + last.bytes, unix_ms, packer: Packer::default() })
+        let rooms = backend.read(Rooms::load)?;
+        Ok(Self { rooms, mvcc, policy, offset: last.offset + last.bytes, unix_ms, packer: Packer::default() })
     }
 
     /// Records the changes of one command.
@@ -48,6 +51,15 @@ impl Recorder {
         origin: &Origin,
         unix_ms: i64,
     ) -> Result<(), ReadError> {
+        if !self.fits(writer, changes)? {
+            let horizon = Moment { revision: writer.revision(), unix_ms: self.unix_ms.max(unix_ms) };
+            tracing::warn!(
+                revision = horizon.revision,
+                "a member has no room to archive this change, so the history up to it was dropped"
+            );
+            self.trim(writer, horizon);
+            return Ok(());
+        }
         // A small command can replace any amount of data.
         let mut ahead = WriteBatch::default();
         for change in changes {
@@ -89,6 +101,23 @@ impl Recorder {
             self.mvcc.version().backend.write(&ahead)?;
         }
         Ok(())
+    }
+
+    /// It counts uncompressed bytes, because releases may compress differently. A single key needs no more room than a put.
+    fn fits(&self, writer: &Writer, changes: &[Changed]) -> Result<bool, ReadError> {
+        let Some(room) = self.rooms.smallest(writer.members()).filter(|_| changes.len() > 1) else {
+            return Ok(true);
+        };
+        let mut bytes = 0;
+        for Changed { kv, replaced, .. } in changes {
+            if let (Keep::Versions, Some(replaced)) = (policy::kept(&self.policy, &kv.key).0, replaced) {
+                bytes += (kv.key.len() + writer.replaced_value(&self.mvcc, &kv.key, replaced)?.len()) as u64;
+            }
+            if bytes > room {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     pub fn configure(

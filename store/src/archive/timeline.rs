@@ -79,6 +79,15 @@ pub fn horizon_leaving(view: &dyn View, newest: i64, bytes: u64) -> Result<Optio
     Ok(Some(found).filter(|found| found.revision > policy::horizon(&policy).revision))
 }
 
+/// The horizon that drops the changes up to and including `revision`.
+pub fn horizon_at(view: &dyn View, revision: i64) -> Result<Moment, BackendError> {
+    let old = policy::horizon(&policy::load(view)?);
+    let mut cursor = record::entries_after(view, old.revision);
+    cursor.seek_for_prev(&record::entry_key(Revision::last_of(revision.max(old.revision))))?;
+    let last = record::current::<Entry>(&*cursor)?;
+    Ok(last.map_or(old, |(at, entry)| Moment { revision: at.main, unix_ms: entry.unix_ms }))
+}
+
 /// Removes one page of trimmed changes from `from` on. Returns where to go on, or `None` if there was nothing.
 pub fn sweep(backend: &dyn Backend, from: Revision) -> Result<Option<Revision>, BackendError> {
     remove_page(backend, from, Revision::last_of(policy::horizon(&backend.read(policy::load)?).revision))

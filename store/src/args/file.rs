@@ -7,7 +7,7 @@
 use std::path::Path;
 
 use balsa_base::flags::complaints::first_part;
-use clap::{Arg, Args as _, Command, FromArgMatches};
+use clap::{Arg, Command};
 use serde_json::{Map, Value};
 
 use super::Args;
@@ -26,27 +26,37 @@ const IN_SECTIONS: [(&str, &str, &str); 5] = [
 ];
 
 /// Flags that hold a duration: a bare number is nanoseconds here.
-const DURATIONS: [&str; 13] = [
+const DURATIONS: [&str; 19] = [
     "backend-batch-interval",
     "compact-hash-check-time",
     "compaction-sleep-interval",
     "corrupt-check-time",
+    "discovery-dial-timeout",
+    "discovery-keepalive-time",
+    "discovery-keepalive-timeout",
+    "discovery-request-timeout",
     "downgrade-check-time",
     "grpc-keepalive-interval",
     "grpc-keepalive-min-time",
     "grpc-keepalive-timeout",
     "raft-read-timeout",
     "raft-write-timeout",
+    "reconfig-settle-time",
+    "scrub-interval",
     "warning-apply-duration",
     "warning-unary-request-duration",
     "watch-progress-notify-interval",
 ];
 
-#[expect(clippy::disallowed_methods, reason = "runs before the member serves")]
 pub fn read(path: &Path) -> Result<Args, FileError> {
+    read_as(path)
+}
+
+#[expect(clippy::disallowed_methods, reason = "runs before the member serves")]
+pub(super) fn read_as<A: clap::Args>(path: &Path) -> Result<A, FileError> {
     let text =
         std::fs::read_to_string(path).map_err(|source| FileError::Read { path: path.to_owned(), source })?;
-    parse(&text).map_err(|error| match error {
+    parse_as(&text).map_err(|error| match error {
         Broken::Form(reason) => FileError::Form { path: path.to_owned(), reason },
         Broken::Setting(reason) => FileError::Setting { path: path.to_owned(), reason },
     })
@@ -59,15 +69,19 @@ pub enum Broken {
 }
 
 pub fn parse(text: &str) -> Result<Args, Broken> {
+    parse_as(text)
+}
+
+pub(super) fn parse_as<A: clap::Args>(text: &str) -> Result<A, Broken> {
     let document: Option<Map<String, Value>> =
         serde_saphyr::from_str(text).map_err(|error| Broken::Form(error.to_string()))?;
     let line = command_line(document.unwrap_or_default()).map_err(Broken::Setting)?;
     // The environment does not count beside a file.
-    let command = Args::augment_args(Command::new("store").no_binary_name(true))
+    let command = A::augment_args(Command::new("store").no_binary_name(true))
         .mut_args(|arg| arg.env(None::<&'static str>))
         .arg(Arg::new(IGNORED).default_value("yes").hide(true));
     let matches = command.try_get_matches_from(line).map_err(|error| Broken::Setting(one_line(&error)))?;
-    Args::from_arg_matches(&matches).map_err(|error| Broken::Setting(one_line(&error)))
+    A::from_arg_matches(&matches).map_err(|error| Broken::Setting(one_line(&error)))
 }
 
 fn one_line(error: &clap::Error) -> String {

@@ -4,13 +4,13 @@ use std::ffi::OsString;
 
 use clap::{Args as _, Command};
 
-use super::Args;
+use super::Flags;
 use crate::flags::environment::{PREFIX, variable};
 use crate::flags::spelling::older_variables;
 
 /// Names that look like a setting and are none.
 pub fn unrecognized(names: impl Iterator<Item = String>) -> Vec<String> {
-    let command = Args::augment_args(Command::new("store"));
+    let command = Flags::augment_args(Command::new("store"));
     let known = command.get_arguments().map(|arg| variable(arg.get_id().as_str()));
     let known: Vec<String> = known.chain(older_variables()).collect();
     names.filter(|name| name.starts_with(PREFIX) && !known.contains(name)).collect()
@@ -29,7 +29,7 @@ pub fn with_two_dashes(words: impl Iterator<Item = OsString>) -> Vec<OsString> {
     if words.get(1).is_none_or(|verb| verb != "store") {
         return words;
     }
-    let command = Args::augment_args(Command::new("store"));
+    let command = Flags::augment_args(Command::new("store"));
     let names: Vec<&str> = command
         .get_arguments()
         .flat_map(|arg| arg.get_long().into_iter().chain(arg.get_all_aliases().unwrap_or_default()))

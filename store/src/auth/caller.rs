@@ -19,12 +19,16 @@ pub enum Caller {
 impl Caller {
     /// A command in the caller's name.
     pub fn command(self, request_id: u64, op: Op) -> Command {
+        Command { request_id, op: Some(op), ..self.command_without_op() }
+    }
+
+    pub(crate) fn command_without_op(self) -> Command {
         let by_server = self == Caller::Server;
         let (user, auth_revision) = match self {
             Caller::User { name, auth_revision } => (name, auth_revision),
             Caller::Server | Caller::Nobody => (String::new(), 0),
         };
-        Command { request_id, unix_ms: 0, user, auth_revision, by_server, op: Some(op) }
+        Command { user, auth_revision, by_server, ..Command::default() }
     }
 
     /// In whose name the command was proposed.

@@ -111,6 +111,10 @@ pub trait Backend: Send + Sync + std::fmt::Debug + 'static {
         Ok(())
     }
 
+    /// Resumes or pauses the merges of the values' files that run by themselves. On a tight disk they begin paused.
+    #[doc(hidden)]
+    fn allow_merges(&self, _allowed: bool) {}
+
     /// Empties its write buffers and caches.
     fn release_memory(&self) -> Result<(), BackendError> {
         Ok(())

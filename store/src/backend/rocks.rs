@@ -23,7 +23,7 @@ use rocksdb::{
     FlushOptions, Options, ReadOptions, Snapshot, WriteOptions,
 };
 
-use super::space::{DiskUsage, FileSystem, check_room};
+use super::space::{DiskUsage, FileSystem, check_room, require};
 use super::{ARCHIVE_START, Backend, BackendError, BackendSize, Change, Column, Cursor, View, WriteBatch};
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
@@ -39,6 +39,7 @@ pub struct RocksBackend {
     cache: Cache,
     root: PathBuf,
     generation: u64,
+    allows_merges: AtomicBool,
     /// Dropped after the database, whose files they are.
     files: Files,
     /// Held while the database is open, and dropped after it. Shutdown waits for it.
@@ -86,11 +87,11 @@ impl RocksBackend {
         }
         let dir = generation_dir(root, generation);
         // A database that existed once and is gone now was lost, and must not be created again.
-        let (db, cache) = open_db(&dir, pointer.is_none() && is_vacant(&dir))?;
+        let (db, cache, allows_merges) = open_db(&dir, pointer.is_none() && is_vacant(&dir))?;
         // Only now is it certain that no other process is about to put one of them in force.
         remove_other_generations(root, generation).map_err(failed)?;
         write_pointer(root, generation).map_err(failed)?;
-        Ok(Self { db, cache, root: root.into(), generation, files: Files::of(dir), open })
+        Ok(Self { db, cache, root: root.into(), generation, files: Files::of(dir), open, allows_merges })
     }
 
     /// Opens the generation in force without changing a file, also beside a process that has it open.
@@ -111,7 +112,15 @@ impl RocksBackend {
         // The open file goes on without a name.
         std::fs::remove_dir_all(&notes).map_err(failed)?;
         let db = db?;
-        Ok(Self { db, cache, root: root.into(), generation, files: Files::of(dir), open: None })
+        Ok(Self {
+            db,
+            cache,
+            root: root.into(),
+            generation,
+            files: Files::of(dir),
+            open: None,
+            allows_merges: false.into(),
+        })
     }
 
     fn family(&self, column: Column) -> &ColumnFamily {
@@ -127,6 +136,13 @@ impl RocksBackend {
     }
 
     fn rewrite(&self, column: Column) -> Result<(), BackendError> {
+        if let Some(disk) = FileSystem::of(&self.root) {
+            require(
+                column,
+                Column::ALL.iter().map(|column| self.buffered_bytes(*column)).sum(),
+                disk.free_bytes,
+            )?;
+        }
         self.flush()
             .map_err(|source| BackendError::Defragment { column: column.name(), source: source.into() })?;
         failpoint::pass(Point::DefragmentAfterFlush);
@@ -205,13 +221,21 @@ impl Backend for RocksBackend {
         }
         failpoint::pass(Point::InstallBeforeMove);
         std::fs::rename(dir, &target).map_err(failed)?;
-        let (db, cache) = open_db(&target, false)?;
+        let (db, cache, allows_merges) = open_db(&target, false)?;
         failpoint::pass(Point::InstallBeforePointer);
         write_pointer(&self.root, generation).map_err(failed)?;
         failpoint::pass(Point::InstallAfterPointer);
         self.files.is_superseded.store(true, Ordering::Relaxed);
         let (root, files) = (self.root.clone(), Files::of(target));
-        Ok(Arc::new(RocksBackend { db, cache, root, generation, files, open: self.open.clone() }))
+        Ok(Arc::new(RocksBackend {
+            db,
+            cache,
+            root,
+            generation,
+            files,
+            open: self.open.clone(),
+            allows_merges,
+        }))
     }
 
     fn defragment(&self) -> Result<(), BackendError> {
@@ -220,6 +244,15 @@ impl Backend for RocksBackend {
 
     fn defragment_archive(&self) -> Result<(), BackendError> {
         self.rewrite(Column::Meta)
+    }
+
+    fn allow_merges(&self, allowed: bool) {
+        let option = [("disable_auto_compactions", if allowed { "false" } else { "true" })];
+        if self.allows_merges.swap(allowed, Ordering::Relaxed) != allowed
+            && let Err(error) = self.db.set_options_cf(self.family(Column::Kv), &option)
+        {
+            tracing::warn!(%error, "RocksDB did not save its options");
+        }
     }
 
     fn disk_usage(&self) -> Option<DiskUsage> {
@@ -327,12 +360,18 @@ pub(crate) fn is_vacant(dir: &Path) -> bool {
     }
 }
 
-fn open_db(dir: &Path, create: bool) -> Result<(DB, Cache), BackendError> {
+/// Also returns whether it allows merges.
+fn open_db(dir: &Path, create: bool) -> Result<(DB, Cache, AtomicBool), BackendError> {
     let cache = Cache::new_lru_cache(limits::STATE_BLOCK_CACHE_BYTES);
-    let families =
-        Column::ALL.map(|column| ColumnFamilyDescriptor::new(column.name(), family_options(column, &cache)));
+    let is_tight = FileSystem::of(dir)
+        .is_some_and(|disk| disk.free_bytes < limits::LARGEST_MERGE_BYTES + limits::WRITE_HEADROOM_BYTES);
+    let families = Column::ALL.map(|column| {
+        let mut options = family_options(column, &cache);
+        options.set_disable_auto_compactions(is_tight && column == Column::Kv);
+        ColumnFamilyDescriptor::new(column.name(), options)
+    });
     DB::open_cf_descriptors(&database_options(create), dir, families)
-        .map(|db| (db, cache))
+        .map(|db| (db, cache, AtomicBool::new(!is_tight)))
         .map_err(|source| BackendError::Open { path: dir.into(), source: source.into() })
 }
 
@@ -340,7 +379,7 @@ fn database_options(create: bool) -> Options {
     let mut options = Options::default();
     options.create_if_missing(create);
     // Writes go to memory alone; all column families reach the disk together, and with them the applied position
-    // (docs/adr/0023-state-without-a-log-of-its-own.md).
+    // (docs/design/store.md).
     options.set_atomic_flush(true);
     // Earlier versions wrote a log without syncing it: a power cut may have left gaps. The records before the first gap are a
     // whole state of some moment, and the rest is applied again from the raft log.
@@ -362,7 +401,7 @@ fn family_options(column: Column, cache: &Cache) -> Options {
     table.set_cache_index_and_filter_blocks(true);
     table.set_pin_l0_filter_and_index_blocks_in_cache(true);
     // A table's whole index is larger than what one shard of the cache takes once tables are large and well compressed:
-    // every seek would read and unpack it anew (docs/adr/0028-indexes-in-parts.md).
+    // every seek would read and unpack it anew (docs/design/store.md).
     table.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
     table.set_partition_filters(true);
     table.set_metadata_block_size(limits::STATE_METADATA_BLOCK_BYTES);

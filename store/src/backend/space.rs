@@ -6,7 +6,7 @@ use std::path::Path;
 use nix::sys::statvfs::statvfs;
 
 use super::{Backend, BackendError, Column};
-use crate::limits::{ARCHIVE_REWRITE_STEP_BYTES, WRITE_HEADROOM_BYTES};
+use crate::limits::{ARCHIVE_REWRITE_STEP_BYTES, LARGEST_MERGE_BYTES, WRITE_HEADROOM_BYTES};
 
 #[derive(Debug, Clone, Copy)]
 pub struct DiskUsage {
@@ -15,6 +15,13 @@ pub struct DiskUsage {
     pub archive_bytes: u64,
     /// Tables and write buffers, in the order of [`Column::ALL`].
     pub column_bytes: [u64; Column::ALL.len()],
+}
+
+impl DiskUsage {
+    /// The free space that one merge of the values may need, with the writes beside it.
+    pub fn merge_bytes(&self) -> u64 {
+        self.column_bytes[Column::Kv as usize].min(LARGEST_MERGE_BYTES) + WRITE_HEADROOM_BYTES
+    }
 }
 
 pub struct FileSystem {
@@ -43,14 +50,18 @@ pub fn check_room(backend: &dyn Backend, column: Column) -> Result<(), BackendEr
     if with_headroom(stored) <= disk.free_bytes {
         return Ok(());
     }
-    let needed = with_headroom(live_bytes(backend, column, stored)?);
-    if needed <= disk.free_bytes {
+    require(column, with_headroom(live_bytes(backend, column, stored)?), disk.free_bytes)
+}
+
+/// Refuses a step of a rewrite that does not fit.
+pub fn require(column: Column, needed: u64, free_bytes: u64) -> Result<(), BackendError> {
+    if needed <= free_bytes {
         return Ok(());
     }
     let text = format!(
         "no space: it needs {} MiB, and the disk has {} MiB free",
         needed.div_ceil(1 << 20),
-        disk.free_bytes >> 20
+        free_bytes >> 20
     );
     let source = io::Error::new(io::ErrorKind::StorageFull, text).into();
     Err(BackendError::Defragment { column: column.name(), source })

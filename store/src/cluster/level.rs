@@ -12,17 +12,24 @@
 //! | 0 | programs that publish no level: commit 2e134a4 and earlier |
 //! | 1 | levels themselves; the leader alone decides the shortest lease (`store/src/apply/lease_grant.rs`) |
 //! | 2 | origins and the archive (`store/src/archive/mod.rs`) |
+//! | 3 | the command message of `store/proto/log.proto`; checksums, scrubs and repair (`store/src/integrity/mod.rs`) |
 
 use super::MemberTable;
 
 /// The level of this program.
-pub const LEVEL: u32 = 2;
+pub const LEVEL: u32 = 3;
 
 /// From here on a lease has the time to live that stands in its command.
 pub const LEADER_DECIDES_TTL: u32 = 1;
 
-/// From here on a put of the empty key is an envelope.
+/// From here on there can be an archive.
 pub(crate) const ARCHIVE: u32 = 2;
+
+/// From here on a command needs no envelope.
+pub(crate) const COMMAND_MESSAGE: u32 = 3;
+
+/// From here on the members compare their states, and can be repaired.
+pub(crate) const INTEGRITY: u32 = 3;
 
 /// Something needs a newer program than this one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

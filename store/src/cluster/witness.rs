@@ -1,7 +1,7 @@
 //! How members recognise a witness: a member that votes and keeps the data, but serves no client.
 //!
 //! A witness publishes its name with a suffix, and no client URLs. Older programs keep both in their tables and snapshots,
-//! whereas they would drop a new field (docs/adr/0037-a-witness-keeps-the-data.md).
+//! whereas they would drop a new field (docs/design/store.md).
 
 const SUFFIX: &str = "/witness";
 

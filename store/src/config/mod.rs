@@ -3,6 +3,7 @@
 mod check;
 pub mod ids;
 mod retention;
+mod settings;
 mod token;
 mod url;
 
@@ -12,6 +13,8 @@ use std::time::Duration;
 
 pub use check::{ConfigError, FileError, check_named};
 pub use retention::{AutoCompactionMode, Retention, parse_retention};
+#[doc(hidden)]
+pub use settings::{CompactionPace, Settings};
 pub use token::{JwtOptions, TokenOptions, TokenOptionsError};
 pub use url::{Address, Url, join, parse_initial_cluster, parse_urls};
 
@@ -200,6 +203,16 @@ pub struct PemFiles {
 }
 
 impl Config {
+    /// Where the other members reach this one now, as far as the flags say.
+    pub(crate) fn own_peer_urls(&self) -> Vec<String> {
+        let urls = if self.advertise_peer_urls.is_empty() {
+            &self.initial_advertise_peer_urls
+        } else {
+            &self.advertise_peer_urls
+        };
+        urls.iter().map(ToString::to_string).collect()
+    }
+
     /// Equal on all members: made of the member's peer URLs and the cluster's token.
     pub fn member_id(&self, name: &str) -> u64 {
         let urls: Vec<String> =

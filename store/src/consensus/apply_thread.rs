@@ -8,10 +8,10 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use balsa_base::causes::with_causes;
 use balsa_wire::store::command::Op;
-use balsa_wire::store::{CommandBatch, MemberAdd, MemberRecord};
+use balsa_wire::store::{MemberAdd, MemberRecord};
 use bytes::Bytes;
-use prost::Message;
 use tokio::sync::{mpsc, oneshot};
 
 use super::snapshot::SnapshotDir;
@@ -19,9 +19,10 @@ use super::types::{
     BatchReply, EncodedBatch, Entry, LogId, Membership, Payload, SnapshotMeta, StoredMembership, TypeConfig,
 };
 use super::{MemberNode, codec};
-use crate::apply::{AppliedPosition, Applier, Syncer};
+use crate::apply::{AppliedPosition, Applier, FatalError, Syncer};
 use crate::auth::Caller;
 use crate::host::{self, watch};
+use crate::protocol::{Batch, Command};
 
 /// Jobs that wait for the thread. Raft's worker sends one at a time.
 const QUEUE: usize = 4;
@@ -90,7 +91,7 @@ impl ApplyHandle {
     pub async fn sync(&self) -> io::Result<()> {
         let syncer = self.ask(|done| Job::Lend { done }).await?;
         let synced = host::spawn_blocking(move || syncer.sync()).await;
-        synced.map_err(io::Error::other)?.map_err(io::Error::other)
+        synced.map_err(io::Error::other)?.map_err(fatal)
     }
 
     async fn ask<T>(&self, job: impl FnOnce(Done<T>) -> Job) -> io::Result<T> {
@@ -113,7 +114,7 @@ impl ApplyThread {
             match job {
                 Job::Apply { committed, done } => drop(done.send(self.apply(committed))),
                 Job::Checkpoint { dir, done } => {
-                    drop(done.send(self.applier.checkpoint(&dir).map_err(io::Error::other)))
+                    drop(done.send(self.applier.checkpoint(&dir).map_err(fatal)))
                 }
                 Job::Install { dir, meta, done } => drop(done.send(self.install(&dir, &meta))),
                 Job::Lend { done } => drop(done.send(Ok(self.applier.syncer()))),
@@ -125,7 +126,7 @@ impl ApplyThread {
         let Committed { entries, responders } = committed;
         let Some(last) = entries.last().map(|entry| entry.log_id) else { return Ok(()) };
         let work = entries.iter().map(decode).collect::<io::Result<Vec<_>>>()?;
-        let replies = self.applier.apply(&work).map_err(io::Error::other)?;
+        let replies = self.applier.apply_entries(&work).map_err(fatal)?;
         assert_eq!(replies.len(), responders.len(), "one reply list per entry");
         self.applied_index.send_replace(last.index);
         for (responder, replies) in responders.into_iter().zip(replies) {
@@ -137,6 +138,8 @@ impl ApplyThread {
     }
 
     fn install(&mut self, dir: &SnapshotDir, meta: &SnapshotMeta) -> io::Result<()> {
+        let end = meta.last_log_id.map_or(0, |last| last.index + 1);
+        assert!(end >= self.applier.applied_index(), "a snapshot never takes back an applied entry");
         self.applier.install(dir.path()).map_err(io::Error::other)?;
         let found = applied_state(&self.applier).map_err(io::Error::other)?;
         if found.last_applied != meta.last_log_id {
@@ -150,16 +153,21 @@ impl ApplyThread {
     }
 }
 
-pub(super) fn decode(entry: &Entry) -> io::Result<(AppliedPosition, CommandBatch)> {
+/// Raft keeps only the text of an error.
+fn fatal(error: FatalError) -> io::Error {
+    io::Error::other(with_causes(&error))
+}
+
+pub(super) fn decode(entry: &Entry) -> io::Result<(AppliedPosition, Batch)> {
     let (batch, membership) = match &entry.payload {
-        Payload::Blank => (CommandBatch::default(), None),
+        Payload::Blank => (Batch::default(), None),
         Payload::Normal(EncodedBatch { bytes }) => {
-            (CommandBatch::decode(bytes.clone()).map_err(io::Error::other)?, None)
+            (Batch::read(bytes.clone()).map_err(io::Error::other)?, None)
         }
         Payload::Membership(membership) => {
             let stored = StoredMembership::new(Some(entry.log_id), membership.clone());
             let is_first = entry.log_id.index == 0;
-            let batch = if is_first { first_members(membership) } else { CommandBatch::default() };
+            let batch = if is_first { first_members(membership) } else { Batch::default() };
             (batch, Some(codec::encode_membership(&stored)))
         }
     };
@@ -167,7 +175,7 @@ pub(super) fn decode(entry: &Entry) -> io::Result<(AppliedPosition, CommandBatch
 }
 
 /// Turns the log's first membership into the commands that fill the table of members.
-fn first_members(membership: &Membership) -> CommandBatch {
+fn first_members(membership: &Membership) -> Batch {
     let command = |(id, node): (&u64, &MemberNode)| {
         let member = MemberRecord {
             member_id: *id,
@@ -176,9 +184,9 @@ fn first_members(membership: &Membership) -> CommandBatch {
             ..Default::default()
         };
         let add = MemberAdd { member: Some(member), max_learners: 0 };
-        Caller::Server.command(0, Op::MemberAdd(add))
+        Command::of_op(Caller::Server, Op::MemberAdd(add))
     };
-    CommandBatch { commands: membership.nodes().map(command).collect(), ..Default::default() }
+    Batch::of(membership.nodes().map(command).collect())
 }
 
 /// Raft's first index is 0 here; the state counts from 1, as etcd does.

@@ -4,7 +4,7 @@
 //! quickest majority. If a member of that majority fails, one commit waits for a held append, whose receiver then takes its place.
 //!
 //! Promised: no append waits longer than [`APPEND_HOLD`], or while its member waits to apply an entry for a client.
-//! To raft this is only a slower network, so safety does not depend on it (docs/adr/0048-fewer-hand-offs.md).
+//! To raft this is only a slower network, so safety does not depend on it (docs/design/store.md).
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! Decides when this member stands for election (docs/adr/0053-slow-is-not-dead.md).
+//! Decides when this member stands for election (docs/design/store.md).
 //!
 //! A follower stands after 1 to 1.33 election timeouts without its leader. An election in progress gets a third to two thirds of
 //! one, twice as much after each that failed, and the time for the syncs of the votes on top. Safety depends on none of this.

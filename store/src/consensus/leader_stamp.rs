@@ -5,14 +5,13 @@
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
-use balsa_wire::store::CommandBatch;
 use balsa_wire::store::command::Op;
-use prost::Message;
 
 use super::types::EncodedBatch;
 use crate::apply::lease_grant;
 use crate::cluster::{MemberTable, level};
 use crate::host::{self, watch};
+use crate::protocol::Batch;
 
 /// Cheap to clone.
 #[derive(Clone)]
@@ -23,16 +22,16 @@ pub struct LeaderStamp {
 
 impl LeaderStamp {
     /// Stamps and encodes the batch. Only the leader calls this, just before it appends the batch.
-    pub fn seal(&self, batch: &mut CommandBatch) -> EncodedBatch {
+    pub(crate) fn encode(&self, batch: &mut Batch) -> EncodedBatch {
         let unix_ms = unix_ms_now();
-        batch.level = level::usable(&self.table.borrow());
+        let level = level::usable(&self.table.borrow());
         for command in &mut batch.commands {
-            command.unix_ms = unix_ms;
-            if let Some(Op::LeaseGrant(request)) = &mut command.op {
+            command.base.unix_ms = unix_ms;
+            if let Some(Op::LeaseGrant(request)) = &mut command.base.op {
                 lease_grant::decide(request, self.min_lease_ttl_seconds);
             }
         }
-        EncodedBatch { bytes: batch.encode_to_vec().into() }
+        EncodedBatch { bytes: batch.write(level) }
     }
 }
 

@@ -26,6 +26,7 @@ impl LogCache {
     pub fn push(&mut self, entry: Entry) {
         if let Some(last) = self.last() {
             assert_eq!(entry.log_id.index, last.index + 1, "the log has no holes");
+            assert!(entry.log_id.leader_id.term >= last.leader_id.term, "terms never fall along the log");
         }
         self.bytes += weight(&entry);
         self.entries.push_back(entry);

@@ -195,6 +195,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         let vote = *vote;
+        let saved = self.shared.vote.read().map(|saved| saved.leader_id);
+        assert!(saved <= Some(vote.leader_id), "a vote never goes back");
         self.confirmations.note_vote(vote);
         let began = Instant::now();
         self.submit_and_wait(|done| Job::SaveVote { vote, done }).await?;
@@ -231,6 +233,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
+        let committed = self.read_committed().await?;
+        assert!(last >= committed, "a committed entry is never truncated");
         let last = last.map(|log_id| log_id.index);
         self.shared.cache.write().truncate_after(last);
         self.submit_and_wait(|done| Job::TruncateAfter { last, done }).await?;

@@ -62,7 +62,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
-use self::peers::{Client, Lane, Peers};
+use self::peers::{Client, Lane, Peers, StampedChannel};
 use self::proposer::CommandResult;
 use crate::apply::Reply;
 use crate::auth::Caller;
@@ -70,6 +70,8 @@ use crate::error::Error;
 use crate::host::watch;
 use crate::limits::SLOW_READ_BARRIER;
 use crate::metrics::Metrics;
+use crate::protocol::Command;
+use crate::protocol::command::Action;
 
 /// The shared handle that the rest of the store uses.
 pub type ConsensusHandle = Arc<dyn Consensus>;
@@ -84,6 +86,13 @@ pub trait Consensus: Send + Sync + 'static {
 
     /// Queues a command on its way into the log, in the name of `caller`. Refused when too many wait.
     fn submit(&self, caller: Caller, op: Op) -> Result<Answer<CommandResult>, Error>;
+
+    /// Like [`Self::submit`], for a command that may have an origin or an action.
+    #[doc(hidden)]
+    fn submit_command(&self, command: Command) -> Result<Answer<CommandResult>, Error> {
+        let older = balsa_wire::store::Command::from(command);
+        self.submit(Caller::of(&older), older.op.ok_or(Error::NotCapable)?)
+    }
 
     /// Queues a read. The answer is the index that must be applied before reading. Refused when the queue is full.
     fn submit_read(&self) -> Result<Answer<Result<u64, Error>>, Error>;
@@ -128,6 +137,22 @@ pub trait Consensus: Send + Sync + 'static {
         Duration::ZERO
     }
 
+    /// Whether this member started too recently to judge the health of the others.
+    #[doc(hidden)]
+    fn is_settling(&self) -> bool {
+        false
+    }
+
+    /// Member `from` of this cluster has called member `target` at this member's address.
+    #[doc(hidden)]
+    fn note_misdirected(&self, _from: u64, _target: u64) {}
+
+    /// A channel to the services of member `id`; `None` if there is no such member.
+    #[doc(hidden)]
+    fn member_channel(&self, _id: u64) -> Option<StampedChannel> {
+        None
+    }
+
     /// Cancelled when consensus has stopped. Outside a shutdown that means a fatal error.
     fn stopped(&self) -> &CancellationToken;
 
@@ -149,8 +174,16 @@ pub trait Consensus: Send + Sync + 'static {
 impl dyn Consensus {
     /// Commits and applies `op` on behalf of `caller`, and returns its reply. Bounded by the request timeout.
     pub async fn propose(&self, caller: Caller, op: Op) -> Result<Reply, Error> {
+        self.reply_of(self.submit(caller, op)?).await
+    }
+
+    pub(crate) async fn propose_action(&self, caller: Caller, action: Action) -> Result<(), Error> {
+        self.reply_of(self.submit_command(Command::of_action(caller, action))?).await.map(drop)
+    }
+
+    /// Waits for the reply to a command that was just submitted.
+    pub(crate) async fn reply_of(&self, answer: Answer<CommandResult>) -> Result<Reply, Error> {
         let terms_before = self.leadership();
-        let answer = self.submit(caller, op)?;
         let metrics = self.metrics();
         metrics.proposals_pending.inc();
         let outcome = tokio::time::timeout(self.request_timeout(), answer).await;
@@ -331,10 +364,14 @@ pub struct Routes {
 impl Routes {
     /// `None` when the member is not known, or its URL is unusable.
     pub fn client(&self, lane: Lane, id: u64) -> Option<Client> {
+        self.channel(lane, id).map(|channel| peers::client_on(lane, channel))
+    }
+
+    fn channel(&self, lane: Lane, id: u64) -> Option<StampedChannel> {
         let members = self.members.borrow().clone();
         let member = members.iter().find(|member| member.id == id)?;
         self.peers
-            .client(lane, id, &member.node)
+            .stamped(lane, id, &member.node)
             .inspect_err(|error| tracing::warn!(%error, "a member cannot be reached"))
             .ok()
     }

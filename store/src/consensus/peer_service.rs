@@ -23,6 +23,8 @@ use crate::cluster::level;
 use crate::error::Error;
 use crate::limits::MAX_FORWARDED_REPLY_BYTES;
 use crate::metrics::{InstallMetrics, Metrics};
+use crate::protocol::Batch;
+use crate::protocol::forward_server::Forward;
 
 /// The calls of other members that are not about the log. The layers above consensus answer them.
 #[tonic::async_trait]
@@ -201,21 +203,7 @@ impl Peer for PeerService {
         &self,
         request: Request<pb::ProposeRequest>,
     ) -> Result<Response<pb::ProposeResponse>, Status> {
-        self.must_lead()?;
-        let caller = peer_traffic::caller(request.metadata().as_ref());
-        let batch = request.into_inner().batch.unwrap_or_default();
-        let mut waiting = Vec::with_capacity(batch.commands.len());
-        for command in batch.commands {
-            waiting.push(self.consensus.enqueue(command)?);
-        }
-        let mut replies = Vec::with_capacity(waiting.len());
-        for result in waiting {
-            replies.push(result.await.unwrap_or(Err(Error::Stopped)));
-        }
-        // The replies came after their entry was applied here, so this is its index or a later one.
-        let applied_index = *self.consensus.watch_applied().borrow();
-        self.hurry(caller, applied_index);
-        Ok(Response::new(reply_wire::replies_to(replies, applied_index, MAX_FORWARDED_REPLY_BYTES)))
+        Forward::propose(self, request.map(|request| request.batch.unwrap_or_default().into())).await
     }
 
     async fn read_index(
@@ -254,6 +242,27 @@ impl Peer for PeerService {
     ) -> Result<Response<pb::MemberRecords>, Status> {
         self.must_lead()?;
         Ok(Response::new(self.forwarded.change_members(request.into_inner()).await?))
+    }
+}
+
+#[tonic::async_trait]
+impl Forward for PeerService {
+    async fn propose(&self, request: Request<Batch>) -> Result<Response<pb::ProposeResponse>, Status> {
+        self.must_lead()?;
+        let caller = peer_traffic::caller(request.metadata().as_ref());
+        let batch = request.into_inner();
+        let mut waiting = Vec::with_capacity(batch.commands.len());
+        for command in batch.commands {
+            waiting.push(self.consensus.enqueue(command)?);
+        }
+        let mut replies = Vec::with_capacity(waiting.len());
+        for result in waiting {
+            replies.push(result.await.unwrap_or(Err(Error::Stopped)));
+        }
+        // The replies came after their entry was applied here, so this is its index or a later one.
+        let applied_index = *self.consensus.watch_applied().borrow();
+        self.hurry(caller, applied_index);
+        Ok(Response::new(reply_wire::replies_to(replies, applied_index, MAX_FORWARDED_REPLY_BYTES)))
     }
 }
 

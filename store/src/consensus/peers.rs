@@ -56,7 +56,9 @@ const FROM_URL_KEY: &str = "balsa-from-url";
 /// The error that a removed member gets; etcd's text.
 pub const REMOVED: &str = "the member has been permanently removed from the cluster";
 
-pub type Client = PeerClient<InterceptedService<Outbound<PeerChannel>, Stamp>>;
+pub type Client = PeerClient<StampedChannel>;
+
+pub(crate) type StampedChannel = InterceptedService<Outbound<PeerChannel>, Stamp>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Lane {
@@ -142,6 +144,15 @@ impl Peers {
     }
 
     pub fn client(&self, lane: Lane, target: u64, node: &MemberNode) -> Result<Client, BadUrl> {
+        self.stamped(lane, target, node).map(|channel| client_on(lane, channel))
+    }
+
+    pub(super) fn stamped(
+        &self,
+        lane: Lane,
+        target: u64,
+        node: &MemberNode,
+    ) -> Result<StampedChannel, BadUrl> {
         let tunnel = match lane {
             Lane::Forward => self.inner.tunnels.route(target),
             Lane::Raft | Lane::Snapshot => None,
@@ -151,13 +162,7 @@ impl Peers {
             None => self.channel(lane, self.inner.addresses.url(target, node))?,
         };
         let channel = Outbound { inner, peer: self.counts(target) };
-        let max_answer_bytes = match lane {
-            Lane::Forward => MAX_FORWARDED_REPLY_BYTES,
-            Lane::Raft | Lane::Snapshot => MAX_PEER_MESSAGE_BYTES,
-        };
-        Ok(PeerClient::with_interceptor(channel, self.stamp(target))
-            .max_decoding_message_size(max_answer_bytes)
-            .max_encoding_message_size(MAX_PEER_MESSAGE_BYTES))
+        Ok(InterceptedService::new(channel, self.stamp(target)))
     }
 
     /// The cluster's level in force.
@@ -249,7 +254,7 @@ impl Peers {
         }
     }
 
-    fn channel(&self, lane: Lane, url: String) -> Result<PeerChannel, BadUrl> {
+    pub(crate) fn channel(&self, lane: Lane, url: String) -> Result<PeerChannel, BadUrl> {
         let mut channels = self.inner.channels.lock();
         if let Some(channel) = channels.get(&(lane, url.clone())) {
             return Ok(channel.clone());
@@ -285,6 +290,16 @@ impl Peers {
             async move { connector.connect(&target).await.map(TokioIo::new) }
         })))
     }
+}
+
+pub(super) fn client_on(lane: Lane, channel: StampedChannel) -> Client {
+    let max_answer_bytes = match lane {
+        Lane::Forward => MAX_FORWARDED_REPLY_BYTES,
+        Lane::Raft | Lane::Snapshot => MAX_PEER_MESSAGE_BYTES,
+    };
+    PeerClient::new(channel)
+        .max_decoding_message_size(max_answer_bytes)
+        .max_encoding_message_size(MAX_PEER_MESSAGE_BYTES)
 }
 
 /// Adds the ids of the cluster, the target and the caller to every call.
@@ -334,6 +349,9 @@ impl Interceptor for StampCheck {
             return Err(Error::ClusterIdMismatch.into());
         }
         if number(TARGET_KEY) != Some(self.member_id) {
+            if let Some((from, target)) = number(FROM_KEY).zip(number(TARGET_KEY)) {
+                self.consensus.note_misdirected(from, target);
+            }
             return Err(Error::MemberNotFound.into());
         }
         let from = number(FROM_KEY);

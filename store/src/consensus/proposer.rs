@@ -9,7 +9,7 @@
 
 use std::time::Duration;
 
-use balsa_wire::store::{Command, CommandBatch, ProposeRequest};
+use balsa_wire::store::{ProposeRequest, ProposeResponse};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use openraft::errors::{ClientWriteError, RaftError};
@@ -17,41 +17,46 @@ use prost::Message;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
+use tonic::{Response, Status};
 
 use super::leader_stamp::LeaderStamp;
-use super::peers::{Lane, never_sent};
+use super::peers::{Lane, StampedChannel, client_on, never_sent};
 use super::raft::Raft;
 use super::{Leadership, Routes, reply_wire, until_another_leads};
 use crate::apply::Reply;
+use crate::cluster::level::COMMAND_MESSAGE;
 pub use crate::compat::proposer::*;
 use crate::error::Error;
 use crate::host::watch;
-use crate::limits::{MAX_BATCH_BYTES, MAX_BATCH_COMMANDS, MAX_BATCHES_IN_FLIGHT};
+use crate::limits::{MAX_BATCH_BYTES, MAX_BATCH_COMMANDS, MAX_BATCHES_IN_FLIGHT, MAX_FORWARDED_REPLY_BYTES};
+use crate::protocol::forward_client::ForwardClient;
+use crate::protocol::{Batch, Command};
 
 pub type CommandResult = Result<Reply, Error>;
 
 /// A command that waits for its place in the log.
-pub struct Proposal {
+#[doc(hidden)]
+pub struct Queued {
     pub command: Command,
     pub reply: oneshot::Sender<CommandResult>,
 }
 
 /// Owns the queue of commands.
-pub struct Proposer {
+pub struct Proposer<P = Proposal> {
     pub raft: Raft,
     pub routes: Routes,
     pub leadership: watch::Receiver<Leadership>,
     pub stamp: LeaderStamp,
     /// Index of the last entry that is applied here.
     pub applied: watch::Receiver<u64>,
-    pub inbox: mpsc::Receiver<Proposal>,
+    pub inbox: mpsc::Receiver<P>,
     /// After this a batch is given up; its clients have given up by then.
     pub timeout: Duration,
     /// Pause between two tries.
     pub retry_interval: Duration,
 }
 
-impl Proposer {
+impl<P: Into<Queued>> Proposer<P> {
     pub async fn run(mut self, shutdown: CancellationToken) {
         let mut in_flight = FuturesUnordered::new();
         loop {
@@ -69,10 +74,10 @@ impl Proposer {
     }
 
     /// Builds a batch from `first` and the queued proposals, up to the limits of a batch.
-    fn gather(&mut self, first: Proposal) -> (CommandBatch, Vec<oneshot::Sender<CommandResult>>) {
+    fn gather(&mut self, first: P) -> (Batch, Vec<oneshot::Sender<CommandResult>>) {
         let (mut commands, mut replies, mut bytes) = (Vec::new(), Vec::new(), 0);
         let mut next = Some(first);
-        while let Some(Proposal { command, reply }) = next {
+        while let Some(Queued { command, reply }) = next.map(P::into) {
             // A command whose request has timed out is dropped, so that it is not applied late.
             if !reply.is_closed() {
                 bytes += command.encoded_len();
@@ -82,7 +87,7 @@ impl Proposer {
             let room = bytes < MAX_BATCH_BYTES && commands.len() < MAX_BATCH_COMMANDS;
             next = if room { self.inbox.try_recv().ok() } else { None };
         }
-        (CommandBatch { commands, ..Default::default() }, replies)
+        (Batch::of(commands), replies)
     }
 
     fn submission(&self) -> Submission {
@@ -119,7 +124,7 @@ enum Outcome {
 }
 
 impl Submission {
-    async fn deliver(mut self, batch: CommandBatch, replies: Vec<oneshot::Sender<CommandResult>>) {
+    async fn deliver(mut self, batch: Batch, replies: Vec<oneshot::Sender<CommandResult>>) {
         if batch.commands.is_empty() {
             return;
         }
@@ -135,7 +140,7 @@ impl Submission {
         }
     }
 
-    async fn submit(&mut self, mut batch: CommandBatch) -> Result<Vec<CommandResult>, Error> {
+    async fn submit(&mut self, mut batch: Batch) -> Result<Vec<CommandResult>, Error> {
         loop {
             let leadership = self.leadership.borrow_and_update().clone();
             let outcome = match leadership {
@@ -151,8 +156,8 @@ impl Submission {
         }
     }
 
-    async fn write(&self, batch: &mut CommandBatch) -> Outcome {
-        match self.raft.client_write(self.stamp.seal(batch)).await {
+    async fn write(&self, batch: &mut Batch) -> Outcome {
+        match self.raft.client_write(self.stamp.encode(batch)).await {
             Ok(response) => Outcome::Replies(response.data.replies),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => Outcome::NotTaken,
             Err(RaftError::APIError(ClientWriteError::LogEntryDiscarded(_))) => {
@@ -165,12 +170,12 @@ impl Submission {
         }
     }
 
-    async fn forward(&mut self, leader: u64, batch: &CommandBatch) -> Outcome {
-        let Some(mut client) = self.routes.client(Lane::Forward, leader) else { return Outcome::NotTaken };
+    async fn forward(&mut self, leader: u64, batch: &Batch) -> Outcome {
+        let Some(channel) = self.routes.channel(Lane::Forward, leader) else { return Outcome::NotTaken };
         // Later batches queue behind this one, so it must not wait for a deposed leader.
         let answer = tokio::select! {
             biased;
-            answer = client.propose(ProposeRequest { batch: Some(batch.clone()) }) => answer,
+            answer = send(channel, batch.clone(), self.routes.peers.level()) => answer,
             () = until_another_leads(&self.leadership, leader) => return Outcome::Unknown(Error::LeaderChanged),
         };
         match answer {
@@ -199,5 +204,13 @@ impl Submission {
             // The sender is gone only during shutdown. The pause avoids a busy loop until then.
             tokio::time::sleep(self.retry_interval).await;
         }
+    }
+}
+
+async fn send(leader: StampedChannel, batch: Batch, level: u32) -> Result<Response<ProposeResponse>, Status> {
+    if level >= COMMAND_MESSAGE {
+        ForwardClient::new(leader).max_decoding_message_size(MAX_FORWARDED_REPLY_BYTES).propose(batch).await
+    } else {
+        client_on(Lane::Forward, leader).propose(ProposeRequest { batch: Some(batch.into()) }).await
     }
 }

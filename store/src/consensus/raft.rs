@@ -8,7 +8,6 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use balsa_wire::store::command::Op;
-use balsa_wire::store::{Command, CommandBatch};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use openraft::async_runtime::watch::WatchReceiver;
@@ -19,9 +18,10 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::leader_stamp::LeaderStamp;
-use super::peers::{Client, Lane};
-use super::proposer::{CommandResult, Proposal};
+use super::peers::{Client, Lane, StampedChannel};
+use super::proposer::{CommandResult, Queued};
 use super::read_index::Reader;
+use super::rollback::cause::Cause;
 use super::rollback::guard::Guard;
 use super::state_machine::StateMachine;
 use super::types::{LeaderId, LogId, TypeConfig};
@@ -33,6 +33,7 @@ use crate::auth::Caller;
 use crate::error::Error;
 use crate::host::watch;
 use crate::metrics::Metrics;
+use crate::protocol::{Batch, Command};
 
 pub type Raft = openraft::Raft<TypeConfig, StateMachine>;
 
@@ -44,12 +45,14 @@ pub struct RaftConsensus {
 pub(super) struct Inner {
     pub raft: Raft,
     pub routes: Routes,
-    pub proposals: mpsc::Sender<Proposal>,
+    pub proposals: mpsc::Sender<Queued>,
     pub readers: mpsc::Sender<Reader>,
     pub leadership: watch::Receiver<Leadership>,
     pub applied: watch::Receiver<u64>,
     pub request_timeout: Duration,
     pub election_timeout: Duration,
+    /// The end of `--reconfig-settle-time`.
+    pub settled_at: tokio::time::Instant,
     pub next_request_id: AtomicU64,
     pub metrics: Arc<Metrics>,
     pub writes: WriteClock,
@@ -66,17 +69,16 @@ impl RaftConsensus {
     pub(super) fn enqueue(&self, command: Command) -> Result<Answer<CommandResult>, Error> {
         self.guard().refuse_if_quarantined()?;
         let (reply, answer) = oneshot::channel();
-        self.inner.proposals.try_send(Proposal { command, reply }).map_err(refused)?;
+        self.inner.proposals.try_send(Queued { command, reply }).map_err(refused)?;
         Ok(answer)
     }
 
     async fn append_in_term(&self, term: u64, ops: Vec<Op>) -> Result<Vec<CommandResult>, Error> {
-        let command = |op| Caller::Server.command(self.next_request_id(), op);
-        let mut batch =
-            CommandBatch { commands: ops.into_iter().map(command).collect(), ..Default::default() };
+        let command = |op| Caller::Server.command(self.next_request_id(), op).into();
+        let mut batch = Batch::of(ops.into_iter().map(command).collect());
         let leader = LeaderId { term, node_id: self.member_id() };
         let (responder, reply) = ProgressResponder::complete_only();
-        let write = self.inner.raft.write(self.inner.stamp.seal(&mut batch));
+        let write = self.inner.raft.write(self.inner.stamp.encode(&mut batch));
         write.with_leader(leader).responder(responder).await.map_err(|_| Error::Stopped)?;
         match tokio::time::timeout(self.inner.request_timeout, reply).await {
             Ok(Ok(Ok(response))) => Ok(response.data.replies),
@@ -140,7 +142,12 @@ impl Consensus for RaftConsensus {
     }
 
     fn submit(&self, caller: Caller, op: Op) -> Result<Answer<CommandResult>, Error> {
-        self.enqueue(caller.command(self.next_request_id(), op))
+        self.enqueue(caller.command(self.next_request_id(), op).into())
+    }
+
+    fn submit_command(&self, mut command: Command) -> Result<Answer<CommandResult>, Error> {
+        command.base.request_id = self.next_request_id();
+        self.enqueue(command)
     }
 
     fn submit_read(&self) -> Result<Answer<Result<u64, Error>>, Error> {
@@ -242,6 +249,31 @@ impl Consensus for RaftConsensus {
 
     fn sync_time(&self) -> Duration {
         self.inner.writes.recent().shortest()
+    }
+
+    fn is_settling(&self) -> bool {
+        tokio::time::Instant::now() < self.inner.settled_at
+    }
+
+    /// A sole voter calls nobody, so it never hears that its id was replaced. But it knows every id that its cluster has had.
+    fn note_misdirected(&self, from: u64, target: u64) {
+        let table = self.inner.routes.peers.table();
+        let is_known = |id| table.get(id).is_some() || table.is_removed(id);
+        let Progress { last_index, applied_index, .. } = self.progress();
+        if self.inner.raft.voter_ids().eq([self.member_id()])
+            && applied_index >= last_index
+            && !is_known(target)
+            && !table.is_removed(from)
+        {
+            let text = format!(
+                "its data directory is empty or older than it was: member {from:x} knows the later member {target:x} at its address, which is the one to remove"
+            );
+            self.guard().quarantine(Cause { text, is_replaceable: false });
+        }
+    }
+
+    fn member_channel(&self, id: u64) -> Option<StampedChannel> {
+        self.inner.routes.channel(Lane::Forward, id)
     }
 
     fn stopped(&self) -> &CancellationToken {

@@ -1,7 +1,7 @@
 //! A single-threaded async runtime that runs only raft's tasks and the peer port.
 //!
 //! A put passes through a dozen tasks. Across threads each step would wake another thread, which costs more than the work
-//! itself (docs/adr/0021-raft-on-one-thread.md). A thread of its own also keeps client load from delaying heartbeats. Disk I/O
+//! itself (docs/design/store.md). A thread of its own also keeps client load from delaying heartbeats. Disk I/O
 //! blocks other threads ([`super::log_writer`], [`super::apply_thread`]).
 
 use std::future::Future;

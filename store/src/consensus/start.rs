@@ -151,13 +151,14 @@ pub async fn start(
     snapshots: SnapshotRoot,
     tasks: Tasks,
 ) -> Result<Started, StartError> {
-    start_guarded(settings, Guard::default(), log, applier, snapshots, tasks).await
+    start_guarded(settings, Guard::default(), Duration::ZERO, log, applier, snapshots, tasks).await
 }
 
 /// [`start`] for a member that keeps marks. The caller runs the [`Exchange`] that opens the guard.
 pub(crate) async fn start_guarded(
     settings: Settings,
     guard: Guard,
+    settle_time: Duration,
     mut log: LogStore,
     applier: Applier,
     snapshots: SnapshotRoot,
@@ -187,6 +188,7 @@ pub(crate) async fn start_guarded(
     let (applied_sender, applied) = watch::channel(state.last_applied.map_or(0, |log_id| log_id.index));
     let apply = apply_thread::spawn(applier, applied_sender).map_err(StartError::Thread)?;
     let state_machine = StateMachine::new(apply, state, snapshots.clone())
+        .without_gaps()
         .noting_commits(peers.confirmations().clone())
         .telling_slow(settings.slow_apply, metrics.slow_apply.clone());
 
@@ -278,6 +280,7 @@ pub(crate) async fn start_guarded(
         applied,
         request_timeout,
         election_timeout: settings.election_timeout,
+        settled_at: tokio::time::Instant::now() + settle_time,
         next_request_id: AtomicU64::new(1),
         metrics: metrics.clone(),
         writes,

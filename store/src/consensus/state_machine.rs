@@ -27,6 +27,8 @@ pub struct StateMachine {
     membership: StoredMembership,
     /// Whether raft has built or installed a snapshot in this run.
     built: bool,
+    /// openraft's tests of a storage skip entries.
+    allows_gaps: bool,
     /// An apply that takes longer than this is logged and counted.
     slow: Option<(Duration, Counter)>,
     /// The wrapper keeps this type unwind-safe, as it was released.
@@ -48,6 +50,7 @@ impl StateMachine {
             last_applied,
             membership,
             built: false,
+            allows_gaps: true,
             slow: None,
             confirmations: AssertUnwindSafe::default(),
         }
@@ -62,6 +65,10 @@ impl StateMachine {
         Self { confirmations: AssertUnwindSafe(confirmations), ..self }
     }
 
+    pub(super) fn without_gaps(self) -> Self {
+        Self { allows_gaps: false, ..self }
+    }
+
     fn meta(&self) -> SnapshotMeta {
         SnapshotMeta { last_log_id: self.last_applied, last_membership: self.membership.clone() }
     }
@@ -69,6 +76,9 @@ impl StateMachine {
     async fn apply_some(&mut self, committed: Committed) -> io::Result<()> {
         let entries = &committed.entries;
         let Some(last) = entries.last().map(|entry| entry.log_id) else { return Ok(()) };
+        for (entry, index) in entries.iter().zip(self.last_applied.map_or(0, |applied| applied.index + 1)..) {
+            assert!(self.allows_gaps || entry.log_id.index == index, "entries are applied without a gap");
+        }
         let membership = entries.iter().rev().find_map(|entry| match &entry.payload {
             Payload::Membership(membership) => {
                 Some(StoredMembership::new(Some(entry.log_id), membership.clone()))

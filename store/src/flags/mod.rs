@@ -7,6 +7,7 @@
 pub mod access;
 pub mod environment;
 pub mod gates;
+pub(crate) mod later;
 pub mod logging;
 pub mod refused;
 pub mod serving;

@@ -11,11 +11,11 @@ use super::environment;
 const OFF: &[&str] = &["false", ""];
 const ON: &[&str] = &["true"];
 
-const DISCOVERY: &str = "only `balsa store` has discovery, through the flags or variables for --discovery-endpoints and --discovery-token";
+const DISCOVERY: &str = "only `balsa store` has discovery, with --discovery-endpoints and --discovery-token";
 const TRACING: &str = "Balsa exports no traces; see the log and /metrics for request latency";
 const CHECKPOINTS: &str = "leases are not checkpointed; a new leader resets each lease to its full TTL";
 const BBOLT: &str = "Balsa stores data in RocksDB, so bbolt settings do not apply";
-const COMPACTION: &str = "only `balsa store` takes it, as a flag or a variable";
+const COMPACTION: &str = "only `balsa store` and `balsa up` take it";
 const PROXY: &str = "Balsa has no proxy mode; put a TCP load balancer in front of the members";
 const V2: &str = "Balsa has no v2 API; migrate its clients to v3 first";
 

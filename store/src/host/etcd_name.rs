@@ -1,25 +1,14 @@
-//! Two habits of etcd that the store adopts when its process is called `etcd`. `balsa store` leaves them out, because they cost time.
-//!
-//! - Every compaction is hashed, so `HashKV` at the compact revision returns what it did before.
-//! - For five seconds after the start, the other members do not count as healthy in a membership change.
+//! Lets a program that embeds the store turn on two flags which `Config` has no fields for. Balsa's binaries do not use it.
 
-use std::sync::OnceLock;
-use std::time::{Duration, Instant};
+use std::sync::atomic::{AtomicBool, Ordering};
 
-/// etcd's `HealthInterval`.
-const SETTLING: Duration = Duration::from_secs(5);
+static IS_ADOPTED: AtomicBool = AtomicBool::new(false);
 
-static STARTED: OnceLock<Instant> = OnceLock::new();
-
-/// Call it before the member starts.
+/// Members that start afterwards behave as with `--hash-compactions --reconfig-settle-time=5s`.
 pub fn adopt() {
-    STARTED.get_or_init(Instant::now);
+    IS_ADOPTED.store(true, Ordering::Relaxed);
 }
 
 pub(crate) fn is_adopted() -> bool {
-    STARTED.get().is_some()
-}
-
-pub(crate) fn is_settling() -> bool {
-    STARTED.get().is_some_and(|started| started.elapsed() < SETTLING)
+    IS_ADOPTED.load(Ordering::Relaxed)
 }

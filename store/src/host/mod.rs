@@ -23,6 +23,7 @@ use std::time::SystemTime;
 pub use chance::{Chance, chance};
 pub use pace::Pace;
 pub use simulated::{Playing, Simulated};
+pub(crate) use threads::spawn_thread_or_run;
 pub use threads::{Thread, block_on, nap, spawn_blocking, spawn_blocking_future, spawn_thread};
 
 /// The wall clock. It may jump, and members need not agree on it.

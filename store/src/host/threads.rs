@@ -32,6 +32,15 @@ pub fn spawn_thread(name: &str, work: impl Future<Output = ()> + Send + 'static)
     Builder::new().name(name.into()).spawn(move || block_on(work)).map(|thread| Thread(Some(thread)))
 }
 
+/// Like [`spawn_thread`], for work that the caller may wait for. A simulated machine does all of it at once.
+pub(crate) fn spawn_thread_or_run(name: &str, work: impl FnOnce() + Send + 'static) -> io::Result<Thread> {
+    if simulated::is_current() {
+        work();
+        return Ok(Thread(None));
+    }
+    Builder::new().name(name.into()).spawn(work).map(|thread| Thread(Some(thread)))
+}
+
 /// Runs `work` where it may block. To be called on a runtime.
 pub fn spawn_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,

@@ -13,6 +13,7 @@ impl Metrics {
         self.of_disk(page, context);
         facts(page, context);
         of_slowness(page, context);
+        of_scrubs(page, context);
         of_keys(page, context);
         of_watches(page, hub);
         health_checks::render(page, &[&self.livez, &self.readyz]);
@@ -126,6 +127,15 @@ fn of_slowness(page: &mut Page, context: &MemberContext) {
             None => page.sample(name, &[("part", "disk")], seconds),
         }
     }
+}
+
+fn of_scrubs(page: &mut Page, context: &MemberContext) {
+    let is_damaged = context.mvcc.scrubs().borrow().damage.is_some();
+    page.level(
+        "balsa_store_damaged",
+        "Whether the last scrub found this member's data unreadable or different",
+        f64::from(u8::from(is_damaged)),
+    );
 }
 
 fn of_keys(page: &mut Page, context: &MemberContext) {

@@ -4,10 +4,10 @@
 use std::sync::{Arc, Weak};
 
 use balsa_wire::archive::Moment;
-use balsa_wire::archive::envelope::Content;
 use tokio_util::sync::CancellationToken;
 
-use crate::archive::{envelope, policy, timeline};
+use super::archive_room;
+use crate::archive::{policy, timeline};
 use crate::auth::Caller;
 use crate::backend::Backend;
 use crate::backend::space::DiskUsage;
@@ -19,6 +19,7 @@ use crate::limits::{
     ARCHIVE_LEAVES_FREE_BYTES, ARCHIVE_SMALL_BYTES, ARCHIVE_TIGHT_TRIM_INTERVAL, ARCHIVE_TRIM_INTERVAL,
     COMPACTION_PAUSE, TIGHT_DISK_BYTES, WRITE_HEADROOM_BYTES,
 };
+use crate::protocol::command::Action;
 use crate::revision::Revision;
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
@@ -38,6 +39,7 @@ pub async fn run(context: MemberContext, snapshots: SnapshotRoot, shutdown: Canc
     let work = async {
         while policy.wait_for(|policy| !policy.rules.is_empty()).await.is_ok() {
             let results = [
+                archive_room::report(&trimmer.context).await.map_err(Failure::from),
                 trimmer.propose_horizon().await,
                 trimmer.give_way().await,
                 trimmer.sweep().await,
@@ -56,6 +58,11 @@ pub async fn run(context: MemberContext, snapshots: SnapshotRoot, shutdown: Canc
     shutdown.run_until_cancelled(work).await;
 }
 
+/// The archive gives way before the merges of the values have to pause.
+fn wanted_free(disk: &DiskUsage) -> u64 {
+    ARCHIVE_LEAVES_FREE_BYTES.max(disk.merge_bytes() + WRITE_HEADROOM_BYTES)
+}
+
 impl Trimmer {
     async fn propose_horizon(&self) -> Result<(), Failure> {
         if !self.context.consensus.leadership().is_leader {
@@ -71,11 +78,13 @@ impl Trimmer {
 
     /// The allowance is the same before and after a rewrite, so several members that lack the same space trim it only once.
     async fn give_way(&self) -> Result<(), Failure> {
-        let Some(DiskUsage { free_bytes, archive_bytes, .. }) = self.disk_usage() else { return Ok(()) };
+        let Some(disk @ DiskUsage { free_bytes, archive_bytes, .. }) = self.disk_usage() else {
+            return Ok(());
+        };
         // Backups, snapshots and defragmentations return their space, so only an emergency justifies a trim during them.
         let is_lent =
             self.snapshots.in_use.get() > 0 || self.context.consensus.metrics().defragmentations.get() > 0;
-        let wanted_free = if is_lent { WRITE_HEADROOM_BYTES } else { ARCHIVE_LEAVES_FREE_BYTES };
+        let wanted_free = if is_lent { WRITE_HEADROOM_BYTES } else { wanted_free(&disk) };
         let allowed = (archive_bytes + free_bytes).saturating_sub(wanted_free).max(ARCHIVE_SMALL_BYTES);
         if archive_bytes <= allowed + ARCHIVE_SMALL_BYTES {
             return Ok(());
@@ -98,7 +107,7 @@ impl Trimmer {
     }
 
     async fn trim(&self, horizon: Moment) -> Result<(), Failure> {
-        self.context.consensus.propose(Caller::Server, envelope::seal(Content::Trim(horizon))).await?;
+        self.context.consensus.propose_action(Caller::Server, Action::Trim(horizon)).await?;
         Ok(())
     }
 
@@ -106,13 +115,15 @@ impl Trimmer {
     async fn free_disk(&mut self) -> Result<(), Failure> {
         let Some(disk) = self.disk_usage().filter(|_| self.has_garbage) else { return Ok(()) };
         let backend = self.context.mvcc.version().backend.clone();
-        let rewrite_if_due = move || {
-            let kept_bytes = backend.read(|view| timeline::bytes(view, &policy::load(view)?))?;
-            let tolerated = if disk.free_bytes < ARCHIVE_LEAVES_FREE_BYTES { 0 } else { kept_bytes / 2 };
-            let is_due = disk.archive_bytes > kept_bytes + tolerated + ARCHIVE_SMALL_BYTES;
-            is_due.then(|| backend.defragment_archive()).transpose()
-        };
-        self.has_garbage = host::spawn_blocking(rewrite_if_due).await??.is_none();
+        let reader = backend.clone();
+        let count = move || reader.read(|view| timeline::bytes(view, &policy::load(view)?));
+        let kept_bytes = host::spawn_blocking(count).await??;
+        let tolerated = if disk.free_bytes < wanted_free(&disk) { 0 } else { kept_bytes / 2 };
+        if disk.archive_bytes > kept_bytes + tolerated + ARCHIVE_SMALL_BYTES {
+            self.context.mvcc.finish_scrub().await;
+            host::spawn_blocking(move || backend.defragment_archive()).await??;
+            self.has_garbage = false;
+        }
         Ok(())
     }
 

@@ -153,7 +153,7 @@ impl CorruptionChecker {
         futures::future::join_all(asked).await.into_iter().flatten().collect()
     }
 
-    async fn raise_alarm(&self, member_id: u64) {
+    pub(crate) async fn raise_alarm(&self, member_id: u64) {
         tracing::error!(member = format!("{member_id:x}"), "members disagree: the alarm CORRUPT is raised");
         let action = AlarmAction::Activate as i32;
         let raise = Op::Alarm(AlarmRequest { action, member_id, alarm: AlarmType::Corrupt as i32 });

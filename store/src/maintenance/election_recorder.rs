@@ -1,14 +1,13 @@
 //! Adds each election that this member wins to the archive. A store without an archive proposes nothing.
 
 use balsa_wire::archive::Election;
-use balsa_wire::archive::envelope::Content;
 use tokio_util::sync::CancellationToken;
 
-use crate::archive::envelope;
 use crate::auth::Caller;
 use crate::consensus::Leadership;
 use crate::consensus::leader_stamp::unix_ms_now;
 use crate::context::MemberContext;
+use crate::protocol::command::Action;
 
 pub async fn run(context: MemberContext, shutdown: CancellationToken) {
     let (mut leadership, mut policy) =
@@ -26,7 +25,7 @@ pub async fn run(context: MemberContext, shutdown: CancellationToken) {
             }
             // A leader that cannot commit this leaves a gap in the terms.
             if let Err(error) =
-                context.consensus.propose(Caller::Server, envelope::seal(Content::Elected(election))).await
+                context.consensus.propose_action(Caller::Server, Action::Elected(election)).await
             {
                 tracing::debug!(%error, term, "the election was not archived");
             }

@@ -7,6 +7,7 @@ pub mod corruption;
 pub mod defragment;
 pub(crate) mod election_recorder;
 pub mod hash;
+pub(crate) mod merges;
 pub(crate) mod quiet;
 pub mod quota;
 pub(crate) mod reserve;

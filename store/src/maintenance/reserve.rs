@@ -16,7 +16,8 @@ use nix::fcntl::{FallocateFlags, fallocate};
 use crate::backend::space::FileSystem;
 use crate::host;
 use crate::limits::{
-    RESERVE_BYTES, RESERVE_DISK_PARTS, RESERVE_INTERVAL, TIGHT_DISK_BYTES, WRITE_HEADROOM_BYTES,
+    RESERVE_BYTES, RESERVE_DISK_PARTS, RESERVE_INTERVAL, RESERVE_LEAST_BYTES, TIGHT_DISK_BYTES,
+    WRITE_HEADROOM_BYTES,
 };
 
 /// The reserve takes at most one of so many parts of the free space. So it does not return while the operator needs its space.
@@ -39,7 +40,7 @@ pub async fn keep(data_dir: &Path) -> Infallible {
 
 fn take_if_tight(data_dir: &Path) -> io::Result<()> {
     let Some(disk) = FileSystem::of(data_dir) else { return Ok(()) };
-    let bytes = RESERVE_BYTES.min(disk.total_bytes / RESERVE_DISK_PARTS);
+    let bytes = (disk.total_bytes / RESERVE_DISK_PARTS).clamp(RESERVE_LEAST_BYTES, RESERVE_BYTES);
     let path = file(data_dir);
     if !(FREE_PARTS * bytes..TIGHT_DISK_BYTES).contains(&disk.free_bytes) || path.try_exists()? {
         return Ok(());

@@ -3,8 +3,11 @@
 use std::io;
 use std::path::PathBuf;
 
+use balsa_base::causes::with_causes;
+
 use crate::auth::jwt::JwtError;
-use crate::consensus::{self, log_store};
+use crate::backend::BackendError;
+use crate::consensus::{self, log_store, wal};
 use crate::data_dir::ForeignData;
 use crate::maintenance::corruption::Inconsistent;
 use crate::membership::join::JoinError;
@@ -41,7 +44,7 @@ pub enum StartError {
     )]
     EverythingMissing { path: PathBuf },
     #[error(transparent)]
-    Backend(#[from] crate::backend::BackendError),
+    Backend(#[from] BackendError),
     #[error(transparent)]
     State(#[from] crate::apply::OpenError),
     #[error(transparent)]
@@ -56,4 +59,46 @@ pub enum StartError {
     PeerUrlTaken { urls: String },
     #[error("raft stopped: {reason}")]
     RaftStopped { reason: String },
+}
+
+/// Raft and RocksDB pass on only the text of a cause. A disk that is full or refuses access has none of these.
+const DAMAGE_TEXTS: [&str; 6] = [
+    "Corruption:",
+    "does not exist (create_if_missing",
+    "IO error: No such file",
+    "does not parse",
+    "a live record is missing",
+    "of the raft log is corrupt",
+];
+
+impl StartError {
+    /// Whether the member's own data is missing or damaged.
+    pub(crate) fn is_data_loss(&self) -> bool {
+        use consensus::start::StartError as Raft;
+        use wal::OpenError as Wal;
+        let is_invalid = |error: &io::Error| error.kind() == io::ErrorKind::InvalidData;
+        match self {
+            Self::Join(JoinError::AlreadyBootstrapped(_))
+            | Self::LogMissing { .. }
+            | Self::EverythingMissing { .. }
+            | Self::Backend(BackendError::NoPointer { .. })
+            | Self::Consensus(Raft::LogMissing { .. } | Raft::StateMissing { .. })
+            | Self::Log(log_store::OpenError::Wal(
+                Wal::Damaged { .. } | Wal::MissingSegment { .. } | Wal::Hole { .. },
+            )) => true,
+            Self::DataDir { source, .. } => is_invalid(source),
+            Self::Backend(BackendError::Open { source, .. })
+                if source.downcast_ref().is_some_and(is_invalid) =>
+            {
+                true
+            }
+            // The file `id` is lost, and the flags give the id from before a repair.
+            Self::Log(log_store::OpenError::Wal(Wal::ForeignIdentity { found, want })) => found.0 == want.0,
+            Self::Backend(_) | Self::State(_) | Self::Consensus(_) | Self::RaftStopped { .. } => {
+                let text = with_causes(self);
+                DAMAGE_TEXTS.iter().any(|damage| text.contains(damage))
+            }
+            _ => false,
+        }
+    }
 }

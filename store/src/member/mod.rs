@@ -1,6 +1,7 @@
 //! Assembles a running member and serves its ports.
 
 mod error;
+pub(crate) mod forced;
 mod serve;
 mod start;
 
@@ -18,6 +19,7 @@ use crate::consensus::start::Started;
 use crate::http::CorsPolicy;
 use crate::metrics::Metrics;
 use crate::middleware::rpc_stats::RpcStats;
+use crate::mvcc::Mvcc;
 use crate::services::Shared;
 
 /// The core outlives the client ports, so that what is under way can end well.
@@ -41,6 +43,10 @@ pub struct Member {
 impl Member {
     pub fn consensus(&self) -> &ConsensusHandle {
         &self.shared.context.consensus
+    }
+
+    pub(crate) fn mvcc(&self) -> &Mvcc {
+        &self.shared.context.mvcc
     }
 
     /// Cancelled once it has no place in the cluster any more.

@@ -23,6 +23,7 @@ use crate::consensus::tunnel::accept::TunnelService;
 use crate::consensus::tunnel::offer::TunnelOffers;
 use crate::context::MemberContext;
 use crate::http::{GatewayLimits, NoGrpc, Pages, Port, PortRouter};
+use crate::integrity::peers::CompareService;
 use crate::limits::{GRPC_OVERHEAD_BYTES, MAX_FORWARDED_REPLY_BYTES, MAX_PEER_MESSAGE_BYTES};
 use crate::maintenance::corruption::CorruptionChecker;
 use crate::membership::Publisher;
@@ -36,6 +37,10 @@ use crate::middleware::witness::WitnessFilter;
 use crate::net::listen::Listener;
 use crate::net::ports::Ports;
 use crate::net::tls;
+use crate::protocol::compare_server::CompareServer;
+use crate::protocol::forward_server::ForwardServer;
+use crate::protocol::repair_server::RepairServer;
+use crate::repair::service::RepairService;
 use crate::services;
 
 /// The services of the client port with all that stands before them.
@@ -50,8 +55,12 @@ impl Member {
     /// The services of the peer port.
     pub fn peer_routes(&self) -> Inbound<Routes> {
         let MemberContext { cluster_id, member_id, consensus, mvcc, .. } = self.shared.context.clone();
-        let service = self.started.peer_service(self.shared.clone());
-        let server = PeerServer::new(service)
+        let service = Arc::new(self.started.peer_service(self.shared.clone()));
+        let forward =
+            ForwardServer::from_arc(service.clone()).max_decoding_message_size(MAX_PEER_MESSAGE_BYTES);
+        let compare =
+            CompareService { context: self.shared.context.clone(), guard: self.started.guard().clone() };
+        let server = PeerServer::from_arc(service)
             .max_decoding_message_size(MAX_PEER_MESSAGE_BYTES)
             .max_encoding_message_size(MAX_FORWARDED_REPLY_BYTES);
         let addresses = self.started.addresses();
@@ -59,6 +68,9 @@ impl Member {
         let tunnels = TunnelService { routes: self.started.routes(), shutdown: self.core.clone() };
         let inner = Routes::new(InterceptedService::new(server, check.clone()))
             .add_service(InterceptedService::new(self.started.mark_exchange(), check.clone()))
+            .add_service(InterceptedService::new(forward, check.clone()))
+            .add_service(InterceptedService::new(CompareServer::new(compare), check.clone()))
+            .add_service(RepairServer::new(RepairService::new(self.shared.context.clone())))
             .add_service(InterceptedService::new(tunnels, check));
         Inbound { inner, peers: self.metrics.peers.clone() }
     }
@@ -195,12 +207,29 @@ impl Member {
     /// Publishes the member, and its `--advertise-peer-urls` if it has any.
     async fn register(&self, config: &Config) -> Result<(), StartError> {
         self.publish(config).await;
+        // An operator who sees a new member ready may stop the next one. One that keeps lagging serves all the same.
+        drop(tokio::time::timeout(self.consensus().request_timeout(), self.until_it_votes(config)).await);
         let urls: Vec<String> = config.advertise_peer_urls.iter().map(ToString::to_string).collect();
         if urls.is_empty() {
             return Ok(());
         }
         let moved = self.publisher(config).move_to(urls.clone()).await;
         moved.map_err(|_| StartError::PeerUrlTaken { urls: urls.join(",") })
+    }
+
+    /// Returns at once for a member that was added as a learner.
+    async fn until_it_votes(&self, config: &Config) {
+        let context = &self.shared.context;
+        let votes = || {
+            context
+                .consensus
+                .members()
+                .iter()
+                .any(|member| member.id == context.member_id && !member.is_learner)
+        };
+        while !context.is_learner() && (!votes() || context.consensus.is_changing()) {
+            tokio::time::sleep(config.heartbeat_interval / 10).await;
+        }
     }
 
     fn publisher(&self, config: &Config) -> Publisher {
@@ -240,7 +269,7 @@ fn json_bytes(max_request_bytes: usize) -> usize {
 /// Not an error: a supervisor that restarts what failed must not do so.
 fn say_removed() {
     tracing::warn!(
-        "the member has been permanently removed from the cluster; its data directory must be removed before the \
+        "the member has been permanently removed from the cluster; its data directory must be moved aside before the \
          machine can join again as a new member"
     );
 }

@@ -1,5 +1,6 @@
 //! Puts a member together, from its disk outwards: log and state, raft, what looks after them, what requests need.
 
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,21 +31,24 @@ use crate::consensus::wal::{self, Disk, HostDisk};
 use crate::consensus::{self, InitialMembers, MemberNode};
 use crate::context::MemberContext;
 use crate::http::CorsPolicy;
+use crate::integrity::comparer::Comparer;
+use crate::integrity::schedule;
 use crate::leader_leases::LeaderLeases;
 use crate::lease_revoker::Revoker;
-use crate::limits::{ADVISED_QUOTA_BYTES, MAX_REQUEST_BYTES};
+use crate::limits::{ADVISED_QUOTA_BYTES, COMPARE_INTERVAL, MAX_REQUEST_BYTES};
 use crate::maintenance::auto_compaction;
 use crate::maintenance::corruption::CorruptionChecker;
 use crate::maintenance::defragment::Defragmenter;
 use crate::maintenance::quota::Quota;
-use crate::maintenance::{archive_trimmer, election_recorder, slowness};
+use crate::maintenance::{archive_trimmer, election_recorder, merges, slowness};
 use crate::membership::probe::Probe;
-use crate::membership::{LeaderMembers, Rules, Steward};
+use crate::membership::{LeaderMembers, Rules, Steward, join};
 use crate::metrics::Metrics;
 use crate::middleware::rpc_stats::RpcStats;
 use crate::mvcc::Mvcc;
 use crate::net::connect::Connector;
 use crate::net::tls;
+use crate::repair::known_peers;
 use crate::services::Shared;
 
 /// Opens the state; the token counts how long it is open.
@@ -79,10 +83,21 @@ impl Ground {
 impl Member {
     pub async fn start(
         config: &Config,
+        ids: (u64, u64),
+        ground: Ground,
+        raft_thread: &RaftThread,
+    ) -> Result<Member, StartError> {
+        Member::start_with(&config.clone().into(), ids, ground, raft_thread).await
+    }
+
+    #[doc(hidden)]
+    pub async fn start_with(
+        settings: &config::Settings,
         (cluster_id, member_id): (u64, u64),
         ground: Ground,
         raft_thread: &RaftThread,
     ) -> Result<Member, StartError> {
+        let config = &settings.config;
         let Ground { log_disk, dialer, open_state } = ground;
         // A simulated network has no pages.
         let probed_by = match &dialer {
@@ -108,6 +123,11 @@ impl Member {
         let backend = open_state(databases.token())?;
         let options = apply_options(config.election_timeout);
         let (mut applier, mvcc, hub, lessor) = Applier::open(backend, options)?;
+        applier.enable_scrubs();
+        mvcc.set_compaction_pace(settings.compaction_pace);
+        if let Some(connector) = probed_by.as_ref().filter(|_| !pristine && !is_forced) {
+            refuse_foreign(settings, (cluster_id, member_id), &mvcc, connector).await.map_err(unusable)?;
+        }
         let simple_tokens = SimpleTokens::new(config.access.token_ttl);
         applier.set_tokens(simple_tokens.clone());
         let snapshots = SnapshotRoot::open(dir.join("snap")).map_err(unusable)?;
@@ -133,7 +153,7 @@ impl Member {
             metrics: metrics.clone(),
             clients: Handle::current(),
         };
-        let settings = Settings {
+        let raft_settings = Settings {
             cluster_id,
             member_id,
             heartbeat_interval: config.heartbeat_interval,
@@ -150,18 +170,27 @@ impl Member {
             removed: removed.clone(),
         };
         let guard = Guard::closed(mark_file.load(), is_forced);
-        let starting =
-            consensus::start::start_guarded(settings, guard.clone(), log, applier, snapshots.clone(), tasks);
+        let starting = consensus::start::start_guarded(
+            raft_settings,
+            guard.clone(),
+            settings.reconfig_settle_time,
+            log,
+            applier,
+            snapshots.clone(),
+            tasks,
+        );
         let starting = raft_thread.spawn(starting);
         let ended = |error: JoinError| StartError::RaftStopped { reason: error.to_string() };
         let started = starting.await.map_err(ended)??;
-        if pristine && !config.joins_existing_cluster {
-            consensus::start::bootstrap(&started, initial_members(config)).await?;
+        let founders = initial_members(config);
+        // A repaired member keeps the flags of its first start.
+        if pristine && !config.joins_existing_cluster && founders.contains_key(&member_id) {
+            consensus::start::bootstrap(&started, founders).await?;
         }
 
         tracker.spawn_boxed(started.enforce(quarantine, core.clone()));
         tracker.spawn_boxed(started.mark_exchange().run(core.clone()));
-        tracker.spawn_boxed(mark_file.run(guard, core.clone()));
+        tracker.spawn_boxed(mark_file.run(guard.clone(), core.clone()));
 
         let consensus = started.consensus();
         let expiry = Revoker {
@@ -193,9 +222,12 @@ impl Member {
             );
         }
         let context = MemberContext { cluster_id, member_id, consensus, mvcc, quota_bytes };
-        start_maintenance(maintenance, &context, &tracker, &core);
+        start_maintenance(settings, &context, &tracker, &core);
+        let interval = config.election_timeout.min(COMPARE_INTERVAL);
+        tracker.spawn_boxed(Comparer { context: context.clone(), guard, interval }.run(core.clone()));
         tracker.spawn_boxed(archive_trimmer::run(context.clone(), snapshots.clone(), core.clone()));
         tracker.spawn_boxed(election_recorder::run(context.clone(), core.clone()));
+        tracker.spawn_boxed(merges::run(context.mvcc.clone(), core.clone()));
         tracker.spawn_boxed(slowness::warn(context.clone(), core.clone()));
         let rules = Rules { strict: config.strict_reconfig_check, max_learners: config.max_learners };
         let authorizer = Authorizer {
@@ -243,11 +275,13 @@ async fn run_steward(steward: Steward, forced_index: Option<u64>, shutdown: Canc
 
 /// Starts what looks after the state by itself.
 fn start_maintenance(
-    config: &config::Maintenance,
+    settings: &config::Settings,
     context: &MemberContext,
     tracker: &TaskTracker,
     stop: &CancellationToken,
 ) {
+    let config = &settings.config.maintenance;
+    tracker.spawn_boxed(schedule::run(context.clone(), settings.scrub_interval, stop.clone()));
     let checker = || CorruptionChecker { context: context.clone() };
     if let Some(retention) = config.auto_compaction {
         tracker.spawn_boxed(auto_compaction::run(context.clone(), retention, stop.clone()));
@@ -255,11 +289,40 @@ fn start_maintenance(
     if let Some(interval) = config.corrupt_check_interval {
         tracker.spawn_boxed(checker().run_periodic(interval, stop.clone()));
     }
-    if config.compact_hash_check_interval.is_some() || crate::host::etcd_name::is_adopted() {
+    if config.compact_hash_check_interval.is_some() || settings.hash_compactions {
         context.mvcc.compaction_hashes().keep();
     }
     if let Some(interval) = config.compact_hash_check_interval {
         tracker.spawn_boxed(checker().run_compactions(interval, stop.clone()));
+    }
+}
+
+/// Fails if the data directory, which has `ids`, is that of another member or cluster.
+async fn refuse_foreign(
+    settings: &config::Settings,
+    ids: (u64, u64),
+    mvcc: &Mvcc,
+    connector: &Connector,
+) -> io::Result<()> {
+    let config = &settings.config;
+    if may_be_foreign(config, ids.1, mvcc)
+        && let Some((cluster_id, member_id)) =
+            join::other_ids(config, ids, &known_peers::all(settings), connector).await
+    {
+        return Err(io::Error::other(format!(
+            "it belongs to member {:x} of cluster {:x}, but {} is member {member_id:x} of cluster {cluster_id:x}: bring back that member's directory, or move this one away and replace the member",
+            ids.1, ids.0, config.name
+        )));
+    }
+    Ok(())
+}
+
+/// Whether neither the state nor the flags connect this id with this member's URLs.
+fn may_be_foreign(config: &Config, member_id: u64, mvcc: &Mvcc) -> bool {
+    match mvcc.members().get(member_id) {
+        Some(own) => !config.own_peer_urls().iter().any(|url| own.peer_urls.contains(url)),
+        // A young member may not have flushed its state.
+        None => member_id != config.own_id(),
     }
 }
 

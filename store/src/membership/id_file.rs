@@ -32,9 +32,9 @@ pub fn read(dir: &Path) -> io::Result<Option<Found>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(error),
     };
-    parse(&text)
-        .map(Some)
-        .ok_or_else(|| io::Error::other("the file `id` does not hold a cluster id and a member id"))
+    parse(&text).map(Some).ok_or_else(|| {
+        io::Error::new(io::ErrorKind::InvalidData, "the file `id` does not hold a cluster id and a member id")
+    })
 }
 
 fn parse(text: &str) -> Option<Found> {

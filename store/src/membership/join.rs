@@ -96,7 +96,17 @@ fn choose(config: &Config, answers: &[RunningCluster]) -> Result<(u64, u64), Joi
         Ok((cluster_id, member_id))
     };
     if !config.joins_existing_cluster {
-        return unused((config.cluster_id(), config.own_id()));
+        if let Some(other) = answers.iter().find(|running| running.cluster_id != config.cluster_id()) {
+            tracing::warn!(
+                "a member of --initial-cluster belongs to cluster {:x}, but the flags describe cluster {:x}: to join it, empty the data directory and start with --initial-cluster-state=existing",
+                other.cluster_id,
+                config.cluster_id()
+            );
+        }
+        // After a repair, the flags no longer give this member's id.
+        let mut own_cluster = answers.iter().filter(|running| running.cluster_id == config.cluster_id());
+        let member_id = own_cluster.find_map(|running| served_as(config, running)).unwrap_or(config.own_id());
+        return unused((config.cluster_id(), member_id));
     }
     // A member that lags may still list this member's predecessor under the same URLs.
     let mut refusal = JoinError::NobodyAnswers;
@@ -107,7 +117,35 @@ fn choose(config: &Config, answers: &[RunningCluster]) -> Result<(u64, u64), Joi
             Err(error) => refusal = error,
         }
     }
-    Err(refusal)
+    // `--initial-cluster` is often out of date by the time a disk is lost.
+    Err(answers
+        .iter()
+        .find_map(|running| served_as(config, running))
+        .map_or(refusal, JoinError::AlreadyBootstrapped))
+}
+
+/// Returns the ids under which the peers know this member's name and URL, unless those are `ids`.
+pub(crate) async fn other_ids(
+    config: &Config,
+    ids: (u64, u64),
+    peers: &[Url],
+    connector: &Connector,
+) -> Option<(u64, u64)> {
+    let answers = futures::future::join_all(peers.iter().map(|url| ask(url, connector))).await;
+    let known_ids = |running: &RunningCluster| Some((running.cluster_id, served_as(config, running)?));
+    let known: Vec<_> = answers.iter().flatten().filter_map(known_ids).collect();
+    // A member that lags may still list this member's predecessor.
+    known.first().copied().filter(|_| !known.contains(&ids))
+}
+
+/// The id under which a member with this one's name and peer URL has served.
+fn served_as(config: &Config, running: &RunningCluster) -> Option<u64> {
+    let own_urls = config.own_peer_urls();
+    let is_this = |member: &&PageMember| {
+        witness::own_name(&member.name, &member.client_urls).unwrap_or(&member.name) == config.name
+            && member.peer_urls.iter().any(|url| own_urls.contains(url))
+    };
+    running.members.iter().find(is_this).map(|member| member.id).filter(|id| has_served(running, *id))
 }
 
 fn others(config: &Config) -> Vec<Url> {

@@ -127,7 +127,8 @@ impl LeaderMembers {
 
     fn check(&self, change: &Change) -> Result<(), Error> {
         let table = self.context.mvcc.members();
-        let health = Health { own_id: self.context.member_id, peers: &|id| self.peer(id) };
+        let is_settling = self.context.consensus.is_settling();
+        let health = Health { own_id: self.context.member_id, is_settling, peers: &|id| self.peer(id) };
         match change {
             Change::Promote(id) => {
                 self.learner_is_ready(&table, *id)?;
@@ -181,6 +182,7 @@ impl Arrived {
 /// Tells which members the leader hears from.
 struct Health<'a> {
     own_id: u64,
+    is_settling: bool,
     peers: &'a dyn Fn(u64) -> Option<PeerView>,
 }
 
@@ -190,7 +192,7 @@ impl Health<'_> {
     }
 
     fn healthy_voters(&self, table: &MemberTable) -> usize {
-        if host::etcd_name::is_settling() {
+        if self.is_settling {
             return 1;
         }
         table.voters().filter(|member| self.is_heard(member.member_id)).count()

@@ -37,7 +37,7 @@ use crate::revision::Revision;
 
 static PACE: OnceLock<(usize, Duration)> = OnceLock::new();
 
-/// Sets the records of a step and the shortest pause for this process. Zero keeps a default.
+/// Sets the records of a step and the shortest pause for the members of this process that have no flags for them. Zero keeps a default.
 pub fn set_pace(records: usize, pause: Duration) {
     PACE.get_or_init(|| (records, pause));
 }
@@ -310,7 +310,7 @@ async fn run(mvcc: Mvcc, mut inbox: mpsc::UnboundedReceiver<Job>, stop: Arc<Atom
         if job.fresh && mvcc.compaction_hashes().are_kept() {
             keep_hash(&mvcc, &job);
         }
-        next = match remove(&job, mvcc.counts(), &stop).await {
+        next = match remove(&job, &mvcc, &stop).await {
             Ok(true) => {
                 mvcc.compaction_done(job.target);
                 inbox.recv().await
@@ -354,13 +354,19 @@ fn keep_hash(mvcc: &Mvcc, job: &Job) {
 }
 
 /// False if it was stopped first.
-async fn remove(job: &Job, counts: &Counts, stop: &AtomicBool) -> Result<bool, BackendError> {
+async fn remove(job: &Job, mvcc: &Mvcc, stop: &AtomicBool) -> Result<bool, BackendError> {
+    let counts = mvcc.counts();
     let started = Instant::now();
     let mut compaction = Compaction::resume(&*job.backend, job.finished, job.target)?;
+    // A compaction that a start resumes begins before the pace is set.
+    let pace = || mvcc.shared.compaction_pace.get().copied().unwrap_or_default();
+    compaction.step_records = pace().step_records.unwrap_or_else(step_records);
     failpoint::pass(Point::CompactionBeforeFirstStep);
     while let Some(worked) = timed_step(&mut compaction, &*job.backend, counts)? {
         failpoint::pass(Point::CompactionAfterStep);
-        if !sleep_unless_stopped(pause(started.elapsed(), worked), stop).await {
+        compaction.step_records = pace().step_records.unwrap_or_else(step_records);
+        let rest = pace().shortest_pause.unwrap_or_else(shortest_pause).max(worked);
+        if !sleep_unless_stopped(pause(started.elapsed(), rest), stop).await {
             return Ok(false);
         }
     }
@@ -396,8 +402,8 @@ fn timed_step(
 }
 
 /// The first steps run without a pause: a small compaction is done at once. A large one works half of the time.
-fn pause(running: Duration, worked: Duration) -> Duration {
-    if running < COMPACTION_PAUSE { Duration::ZERO } else { shortest_pause().max(worked) }
+fn pause(running: Duration, rest: Duration) -> Duration {
+    if running < COMPACTION_PAUSE { Duration::ZERO } else { rest }
 }
 
 #[cfg(test)]

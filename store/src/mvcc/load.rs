@@ -27,11 +27,14 @@ pub const LEVEL_IN_FORCE: &[u8] = b"level";
 
 pub(crate) const APPLIED_INDEX: &[u8] = b"applied_index";
 pub(crate) const APPLIED_LOG_ID: &[u8] = b"applied_log_id";
+pub(crate) const APPLIED_CHECKSUM: &[u8] = b"applied_checksum";
+/// When the last scrub began, in milliseconds since 1970.
+pub(crate) const SCRUB_TIME: &[u8] = b"scrub_time";
 pub(crate) const MEMBERSHIP: &[u8] = b"membership";
 
 /// Whether a record of `meta` is of the raft log and not of the data.
 pub(crate) fn is_position(key: &[u8]) -> bool {
-    [APPLIED_INDEX, APPLIED_LOG_ID, MEMBERSHIP].contains(&key)
+    [APPLIED_INDEX, APPLIED_LOG_ID, APPLIED_CHECKSUM, SCRUB_TIME, MEMBERSHIP].contains(&key)
 }
 
 /// The layout that this program writes and reads. A change that an older program would misread takes the next number.
@@ -101,7 +104,7 @@ pub(crate) fn load_members(view: &dyn View) -> Result<MemberTable, BackendError>
 }
 
 /// Hands out what is behind the prefix of each key, and its value. `None` back: the record is corrupt.
-fn each(
+pub(crate) fn each(
     view: &dyn View,
     prefix: &[u8],
     mut take: impl FnMut(&[u8], &[u8]) -> Option<()>,

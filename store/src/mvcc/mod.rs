@@ -10,6 +10,7 @@
 
 pub mod alarms;
 pub mod auth_record;
+pub(crate) mod checksum;
 pub mod codec;
 pub mod compaction;
 pub mod compare;
@@ -29,12 +30,13 @@ pub mod read_txn;
 mod replay;
 pub(crate) mod saved_index;
 pub mod scan;
+mod scrubs;
 pub mod times;
 mod value_cache;
 mod values;
 pub mod write;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
 use balsa_wire::archive::{Keep, Policy};
@@ -52,11 +54,14 @@ pub use index::{Index, Live};
 use crate::accounts::AuthState;
 use crate::backend::{Backend, BackendSize};
 use crate::cluster::MemberTable;
+use crate::config::CompactionPace;
 use crate::error::Error;
 use crate::host::watch;
 use crate::revision::Revision;
+use checksum::Checksums;
 use hash::CompactionHashes;
 use read::{ReadError, Reader};
+use scrubs::Scrubs;
 use value_cache::ValueCache;
 
 /// The state at one revision. Never changes.
@@ -87,6 +92,9 @@ struct Shared {
     /// The table of the current version, for tasks that wait for a change.
     members: watch::Sender<Arc<MemberTable>>,
     compaction_hashes: CompactionHashes,
+    compaction_pace: OnceLock<CompactionPace>,
+    checksums: Checksums,
+    scrubs: watch::Sender<Scrubs>,
     values: ValueCache,
     /// It may be ahead of the backend by one batch. Readers of the archive take the policy from their view.
     archive_policy: watch::Sender<Policy>,
@@ -112,6 +120,9 @@ impl Mvcc {
                 counts: Counts::default(),
                 members,
                 compaction_hashes: CompactionHashes::default(),
+                compaction_pace: OnceLock::new(),
+                checksums: Checksums::default(),
+                scrubs: watch::Sender::new(Scrubs::default()),
                 values: ValueCache::default(),
                 archive_policy: watch::Sender::new(Policy::default()),
             }),
@@ -270,6 +281,18 @@ impl Mvcc {
         &self.shared.compaction_hashes
     }
 
+    pub(crate) fn set_compaction_pace(&self, pace: CompactionPace) {
+        self.shared.compaction_pace.get_or_init(|| pace);
+    }
+
+    pub(crate) fn checksums(&self) -> &Checksums {
+        &self.shared.checksums
+    }
+
+    pub(crate) fn scrubs(&self) -> &watch::Sender<Scrubs> {
+        &self.shared.scrubs
+    }
+
     /// Runs `read` on the newest version, again if a compaction took a record away under it.
     fn consistent<T>(&self, read: impl Fn(&Reader<'_>) -> Result<T, ReadError>) -> Result<T, Error> {
         loop {
@@ -287,6 +310,7 @@ impl Mvcc {
                 }
                 Err(ReadError::Backend(error)) => {
                     tracing::error!(error = &error as &dyn std::error::Error, "the state cannot be read");
+                    self.scrubs().send_modify(|scrubs| scrubs.has_read_failed = true);
                     return Err(Error::Corrupt);
                 }
             }

@@ -1,7 +1,7 @@
 //! Fetches the values of one list, in key order.
 //!
 //! The index names each record. A value comes from the cache, by a few steps of a cursor where records lie side by side, or by a
-//! point read where history lies between them (docs/adr/0038-lists-skip-history.md).
+//! point read where history lies between them (docs/design/store.md).
 
 use bytes::Bytes;
 

@@ -1,7 +1,7 @@
 //! Runs the calls of a connection inside the connection's own task.
 //!
 //! With a task for each call, the runtime wakes other threads to steal them, and those threads then contend for the connection's
-//! lock. Here one poll reads the requests, runs them and writes their answers (docs/adr/0048-fewer-hand-offs.md).
+//! lock. Here one poll reads the requests, runs them and writes their answers (docs/design/store.md).
 //! A call that blocks delays the others of its connection, so long work must go to [`crate::host::spawn_blocking`].
 //! Calls have no budget from tokio: a long loop must call `yield_now`.
 

@@ -1,7 +1,7 @@
 //! `balsa.archive.v1.Archive`: reads the past, and changes what is kept of it.
 
 use balsa_wire::archive::archive_server::Archive;
-use balsa_wire::archive::envelope::{Content, Erase};
+use balsa_wire::archive::envelope::Erase;
 use balsa_wire::archive::{
     ChangesRequest, ChangesResponse, ConfigureRequest, ForgetRequest, ForgetResponse, Keep, RangeAtRequest,
     RangeAtResponse, StatusRequest, StatusResponse,
@@ -10,7 +10,7 @@ use prost::Message;
 use tonic::{Request, Response, Status};
 
 use super::{Answer, Shared};
-use crate::archive::{ArchiveError, changes, envelope, policy, range_at, timeline};
+use crate::archive::{ArchiveError, changes, policy, range_at, timeline};
 use crate::authorizer::Authorizer;
 use crate::backend::View;
 use crate::cluster::level::ARCHIVE;
@@ -20,6 +20,7 @@ use crate::host;
 use crate::limits::ARCHIVE_POLICY_BYTES;
 use crate::mvcc::Version;
 use crate::net::credentials::Credentials;
+use crate::protocol::command::Action;
 
 pub struct ArchiveService {
     context: MemberContext,
@@ -33,8 +34,7 @@ impl ArchiveService {
 
     /// Catches up with the cluster, and checks that all members know the archive.
     async fn prepare(&self) -> Result<(), Status> {
-        self.context.consensus.read_barrier().await?;
-        if self.context.mvcc.members().level() < ARCHIVE {
+        if self.context.current_level().await? < ARCHIVE {
             return Err(Status::failed_precondition(format!(
                 "the archive needs cluster version {ARCHIVE}: finish the upgrade of all members"
             )));
@@ -50,16 +50,31 @@ impl ArchiveService {
         let version = self.context.mvcc.version();
         let result = host::spawn_blocking(move || version.backend.read(|view| Ok(read(view, &version)))?);
         result.await.map_err(|_| Error::Stopped)?.map(Response::new).map_err(|error| match error {
-            ArchiveError::Backend(_) => Status::data_loss(error.to_string()),
+            ArchiveError::Backend(_) => {
+                self.context.mvcc.scrubs().send_modify(|scrubs| scrubs.has_read_failed = true);
+                Status::data_loss(error.to_string())
+            }
             ArchiveError::TooOld(_) | ArchiveError::Future(_) | ArchiveError::NotKept => {
                 Status::out_of_range(error.to_string())
             }
         })
     }
 
-    async fn propose(&self, credentials: &Credentials, content: Content) -> Result<(), Error> {
+    async fn propose(&self, credentials: &Credentials, action: Action) -> Result<(), Error> {
         let caller = self.authorizer.caller(credentials).await?;
-        self.context.consensus.propose(caller, envelope::seal(content)).await.map(drop)
+        self.context.consensus.propose_action(caller, action).await
+    }
+
+    pub(super) async fn trim(&self, credentials: &Credentials, revision: i64) -> Answer<StatusResponse> {
+        let horizon = self.read(move |view, version| {
+            if revision > version.revision {
+                return Err(ArchiveError::Future(version.revision));
+            }
+            policy::load(view)?.horizon.ok_or(ArchiveError::NotKept)?;
+            Ok(timeline::horizon_at(view, revision)?)
+        });
+        self.propose(credentials, Action::Trim(horizon.await?.into_inner())).await?;
+        self.status(Request::new(StatusRequest::default())).await
     }
 }
 
@@ -86,7 +101,7 @@ impl Archive for ArchiveService {
             return Err(Status::invalid_argument("a rule keeps NOTHING, ORIGINS or VERSIONS"));
         }
         self.prepare().await?;
-        self.propose(&credentials, Content::Configure(request)).await?;
+        self.propose(&credentials, Action::Configure(request)).await?;
         self.status(Request::new(StatusRequest::default())).await
     }
 
@@ -110,7 +125,7 @@ impl Archive for ArchiveService {
             let positions = page.await?.into_inner();
             let Some(last) = positions.last() else { return Ok(Response::new(ForgetResponse { changes })) };
             (from, changes) = (last.revision, changes + positions.len() as u64);
-            self.propose(&credentials, Content::Erase(Erase { key: key.clone(), positions })).await?;
+            self.propose(&credentials, Action::Erase(Erase { key: key.clone(), positions })).await?;
         }
     }
 }

@@ -64,7 +64,7 @@ impl KvService {
                 .await?;
         }
         self.quota.admit(&op).await?;
-        archive_room::admit(&self.context.mvcc, &op).await?;
+        archive_room::admit(&self.context, &op).await?;
         Ok(self.authorizer.propose_write(sender, op).await?)
     }
 

@@ -67,7 +67,7 @@ impl Maintenance for MaintenanceService {
         let mut response = Response::new(self.context.status());
         if overview::is_wanted(request.metadata()) {
             Overview::of(&self.context, &self.data_dir).attach(response.metadata_mut());
-            overview::attach_slowness(&self.context, response.metadata_mut());
+            overview::attach_report(&self.context, response.metadata_mut());
         }
         Ok(response)
     }
@@ -105,6 +105,7 @@ impl Maintenance for MaintenanceService {
     }
 
     async fn defragment(&self, _: Request<DefragmentRequest>) -> Answer<DefragmentResponse> {
+        self.context.mvcc.finish_scrub().await;
         self.defragmenter.answer(&self.context).await?;
         // etcd sends no header here.
         Ok(Response::new(DefragmentResponse { header: None }))

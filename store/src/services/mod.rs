@@ -1,5 +1,6 @@
 //! Implements the gRPC services of the client port, one per file.
 
+mod admin;
 mod archive;
 pub mod auth;
 mod batch;
@@ -50,6 +51,7 @@ use crate::limits::GRPC_OVERHEAD_BYTES;
 use crate::maintenance::defragment::Defragmenter;
 use crate::maintenance::quota::Quota;
 use crate::membership::LeaderMembers;
+use crate::protocol::admin_server::AdminServer;
 use crate::watch::WatchHub;
 
 /// The result of a gRPC method.
@@ -109,6 +111,7 @@ pub fn services(shared: &Shared) -> Services {
         .add_service(auth.accept_compressed(Gzip))
         .add_service(history.accept_compressed(Gzip))
         .add_service(archive.accept_compressed(Gzip))
+        .add_service(AdminServer::new(admin::AdminService::new(shared)))
         .add_service(lock.accept_compressed(Gzip))
         .add_service(election.accept_compressed(Gzip))
         .add_service(health.accept_compressed(Gzip));

@@ -7,6 +7,7 @@ use std::io::{IsTerminal, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
+use balsa_store::snapshot_file::history;
 use balsa_store::snapshot_file::seal::SEAL_BYTES;
 use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
 use balsa_wire::etcd::etcdserverpb::{SnapshotRequest, SnapshotResponse};
@@ -21,6 +22,9 @@ use crate::{connect, say};
 pub struct Args {
     /// Path of the snapshot file
     filename: Vec<PathBuf>,
+    /// Include the archive. `snapshot restore` brings it back, and etcd ignores it
+    #[arg(long)]
+    with_archive: bool,
 }
 
 pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
@@ -43,7 +47,7 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
         .open(&partial)
         .map_err(|error| io_failure(&format!("could not open {}", partial.display()), &error))?;
     let mut unfinished = Unfinished(Some(&partial));
-    let version = fetch(flags, endpoint, &mut file).await?;
+    let version = fetch(flags, endpoint, &args, &mut file).await?;
     unfinished.0.take();
     balsa_base::atomic_file::commit(&partial, path).map_err(|error| {
         io_failure(&format!("could not rename {} to {}", partial.display(), path.display()), &error)
@@ -67,10 +71,19 @@ fn io_failure(what: &str, error: &std::io::Error) -> Failure {
 }
 
 /// The server's storage version; empty of a server older than 3.6.
-async fn fetch(flags: &Flags, endpoint: &str, file: &mut File) -> Result<String, Failure> {
+async fn fetch(flags: &Flags, endpoint: &str, args: &Args, file: &mut File) -> Result<String, Failure> {
     let mut client =
         MaintenanceClient::new(connect::one(flags, endpoint).await?).max_decoding_message_size(usize::MAX);
-    let chunks = client.snapshot(SnapshotRequest {}).await.map_err(Failure::from)?.into_inner();
+    let mut request = tonic::Request::new(SnapshotRequest {});
+    if args.with_archive {
+        request.metadata_mut().insert(history::METADATA, 1.into());
+    }
+    let (metadata, chunks, _) = client.snapshot(request).await?.into_parts();
+    if args.with_archive && !metadata.contains_key(history::METADATA) {
+        return Err(Failure::error(
+            "this server is an etcd or an older Balsa, and has no archive: leave out --with-archive",
+        ));
+    }
     let version = receive(chunks, file).await?;
     file.sync_all().map_err(|error| io_failure("could not sync the snapshot", &error))?;
     Ok(version)

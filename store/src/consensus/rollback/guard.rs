@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
+use super::cause::Cause;
 use super::mark::{Commitment, Mark, Marks, OwnLog};
 use crate::cluster::MemberTable;
 use crate::consensus::peer_traffic;
@@ -38,7 +39,7 @@ struct Inner {
     is_forced: bool,
     /// Cancelled once every other member has been asked for its marks.
     asked: CancellationToken,
-    cause: OnceLock<String>,
+    cause: OnceLock<Cause>,
     /// Cancelled once `cause` is set.
     quarantined: CancellationToken,
 }
@@ -120,17 +121,20 @@ impl Guard {
             let own = OwnLog { vote, purged: state.log_ids.purged().copied(), id_at: &id_at };
             let is_member = state.membership_state.effective().membership().get_node(&from).is_some();
             let commitment = Commitment { vote, committed: state.local_committed().copied() };
-            (is_member, mark.and_then(|mark| mark.loss(&own)), commitment)
+            let is_alone = state.membership_state.effective().voter_ids().count() == 1;
+            (is_member, is_alone, mark.and_then(|mark| mark.loss(&own)), commitment)
         });
-        let (is_member, loss, commitment) = looked.await.map_err(|_| Error::Stopped)?;
+        let (is_member, is_alone, loss, commitment) = looked.await.map_err(|_| Error::Stopped)?;
         // The operator chose this disk, however old it is. The table may not list the former members as removed yet.
         if self.inner.is_forced && !is_member {
             return Err(Error::MemberNotFound.into());
         }
         if let Some(loss) = loss {
-            self.quarantine(format!(
+            let text = format!(
                 "its data directory is empty or older than it was: member {from:x} knows that it had stored {loss}, which is missing"
-            ));
+            );
+            // A sole voter may have acknowledged writes since it started on this disk.
+            self.quarantine(Cause { text, is_replaceable: !is_alone });
         }
         self.refuse_if_quarantined()?;
         Ok(commitment)
@@ -145,11 +149,12 @@ impl Guard {
         entries: impl IntoIterator<Item = LogId>,
     ) -> Result<(), Error> {
         if let Some(own) = entries.into_iter().find_map(|entry| commitment.contradicted_by(leader, entry)) {
-            self.quarantine(format!(
+            let text = format!(
                 "the leader {:x} lacks log entry {} of term {}, which this member has committed; other members have lost data, so this \
                  data directory may hold the only copy of acknowledged writes",
                 leader.node_id, own.index, own.leader_id.term
-            ));
+            );
+            self.quarantine(Cause { text, is_replaceable: false });
         }
         self.refuse_if_quarantined()
     }
@@ -201,7 +206,7 @@ impl Guard {
     }
 
     /// Returns the cause once this member is quarantined.
-    pub(super) async fn until_quarantined(&self) -> &str {
+    pub(super) async fn until_quarantined(&self) -> &Cause {
         self.inner.quarantined.cancelled().await;
         self.inner.cause.get().expect("the cause is set first")
     }
@@ -217,7 +222,7 @@ impl Guard {
         }
     }
 
-    fn quarantine(&self, cause: String) {
+    pub(crate) fn quarantine(&self, cause: Cause) {
         self.inner.cause.get_or_init(|| cause);
         self.inner.quarantined.cancel();
     }

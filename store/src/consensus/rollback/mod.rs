@@ -12,8 +12,9 @@
 //! sends nor receives until every other member has been asked, or has failed to answer. A mark states only what was synced, so
 //! a crash or a power cut never leads to a quarantine.
 //! *Not* promised: a loss that no reachable member has a mark for is not noticed. A member of an older version neither keeps
-//! nor checks marks. See docs/adr/0052-members-remember-each-other.md.
+//! nor checks marks. See docs/design/store.md.
 
+pub(crate) mod cause;
 pub(crate) mod exchange;
 pub(crate) mod guard;
 mod mark;

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 
+use super::cause::Cause;
 use crate::config::Config;
 use crate::consensus::Consensus;
 use crate::consensus::raft::RaftConsensus;
@@ -32,14 +33,7 @@ impl Quarantine {
 
     /// Returns the error message for the operator, if the member was quarantined in an earlier run.
     pub(crate) fn load(&self) -> io::Result<Option<String>> {
-        let bytes = match self.disk.open(&self.path()) {
-            Ok(file) => file.read_all()?,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(error),
-        };
-        // A crash may have left the file without its text.
-        let cause = str::from_utf8(&bytes).unwrap_or_default().trim_matches(['\0', '\n']);
-        Ok(Some(self.message(if cause.is_empty() { "it has lost data" } else { cause })))
+        Ok(recorded(&*self.disk, &self.member_dir)?.map(|cause| self.message(&cause)))
     }
 
     /// Ends the quarantine. Call it only once the log makes this member the only voter.
@@ -62,9 +56,9 @@ impl Quarantine {
         consensus.shutdown().await;
     }
 
-    async fn save(&self, cause: &str) -> io::Result<()> {
+    async fn save(&self, cause: &Cause) -> io::Result<()> {
         let this = self.clone();
-        let line = format!("{cause}\n");
+        let line = cause.to_file();
         let write = move || {
             let file = this.disk.create(&this.path(), 0)?;
             // The name alone is enough, and a full disk may have no room for the text.
@@ -79,8 +73,13 @@ impl Quarantine {
         }
     }
 
-    fn message(&self, cause: &str) -> String {
-        format!("this member is quarantined, because {cause}. {}", self.advice)
+    fn message(&self, cause: &Cause) -> String {
+        let repair = if cause.is_replaceable {
+            "With --auto-repair, it asks the other members to replace it. "
+        } else {
+            ""
+        };
+        format!("this member is quarantined, because {}. {repair}{}", cause.text, self.advice)
     }
 
     fn path(&self) -> PathBuf {
@@ -88,17 +87,20 @@ impl Quarantine {
     }
 }
 
+pub(crate) fn recorded(disk: &dyn Disk, member_dir: &Path) -> io::Result<Option<Cause>> {
+    match disk.open(&member_dir.join(FILE)) {
+        Ok(file) => Ok(Some(Cause::of_file(&file.read_all()?))),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
 fn advice(member_dir: &Path, config: &Config, member_id: u64) -> String {
-    let urls = if config.advertise_peer_urls.is_empty() {
-        &config.initial_advertise_peer_urls
-    } else {
-        &config.advertise_peer_urls
-    };
-    let urls = urls.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+    let urls = config.own_peer_urls().join(",");
     let dir = member_dir.display();
     let name = &config.name;
     format!(
-        "To replace it, run `balsactl member remove {member_id:x}`, `mv {dir} {dir}.{member_id:x}` and \
+        "To replace it by hand, run `balsactl member remove {member_id:x}`, `mv {dir} {dir}.{member_id:x}` and \
          `balsactl member add {name} --learner --peer-urls={urls}`; start it with --initial-cluster-state=existing and the \
          --initial-cluster that was printed; then run `balsactl member promote NEW_ID`. If the other members have no majority, \
          first stop them all, and start the one with the data to keep with --force-new-cluster"

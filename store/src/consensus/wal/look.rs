@@ -10,10 +10,8 @@ use std::io;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use balsa_wire::store::CommandBatch;
 use balsa_wire::store::command::Op;
 use bytes::Bytes;
-use prost::Message;
 
 use super::frame::{self, Found};
 use super::open::OpenError;
@@ -22,6 +20,8 @@ use super::segment;
 use crate::apply::AppliedPosition;
 use crate::consensus::types::{Entry, Payload};
 use crate::consensus::{apply_thread, codec};
+use crate::protocol::command::Action;
+use crate::protocol::{Batch, Command};
 
 /// A log's identity, metadata and entries.
 #[derive(Debug, Default)]
@@ -30,6 +30,8 @@ pub struct Look {
     pub identity: (u64, u64),
     pub meta: Meta,
     entries: BTreeMap<u64, Bytes>,
+    /// The first frame that is broken, and not merely torn: its segment and offset.
+    broken: Option<(u64, usize)>,
 }
 
 /// A printable summary of one entry.
@@ -68,6 +70,17 @@ impl Look {
         Some(*first.0..=*last.0)
     }
 
+    /// Says why entries are missing from this view, if any are.
+    #[doc(hidden)]
+    pub fn damage(&self) -> Option<String> {
+        if let Some((number, offset)) = self.broken {
+            return Some(format!("{} does not check at byte {offset}", segment::file_name(number)));
+        }
+        let indexes = self.entries.keys();
+        let (before, _) = indexes.clone().zip(indexes.skip(1)).find(|(one, next)| *one + 1 != **next)?;
+        Some(format!("entry {} is missing", before + 1))
+    }
+
     /// The last entries, oldest first.
     pub fn last(&self, most: usize) -> Vec<EntryLook> {
         let mut last: Vec<_> =
@@ -77,7 +90,8 @@ impl Look {
     }
 
     /// The entries from index `first` on, decoded for apply. A gap in the log is an error.
-    pub fn batches(&self, first: u64) -> impl Iterator<Item = io::Result<(AppliedPosition, CommandBatch)>> {
+    #[doc(hidden)]
+    pub fn entries_from(&self, first: u64) -> impl Iterator<Item = io::Result<(AppliedPosition, Batch)>> {
         self.entries.range(first..).zip(first..).map(|((index, record), expected)| {
             if *index != expected {
                 return Err(io::Error::other(format!("entry {expected} is missing")));
@@ -101,6 +115,9 @@ impl Look {
                 effects.iter().for_each(|effect| self.apply(effect, &bytes));
             }
             at = end;
+        }
+        if frame::look(&bytes, at, number) == Found::Broken && !frame::is_torn(&bytes, at, number) {
+            self.broken.get_or_insert((number, at));
         }
         Ok(())
     }
@@ -139,14 +156,33 @@ fn words(payload: &Payload) -> String {
             let voters: Vec<_> = membership.voter_ids().map(|id| format!("{id:x}")).collect();
             format!("membership: voters {}", voters.join(" "))
         }
-        Payload::Normal(batch) => match CommandBatch::decode(batch.bytes.clone()) {
+        Payload::Normal(batch) => match Batch::read(batch.bytes.clone()) {
             Ok(batch) => {
-                let words: Vec<_> = batch.commands.iter().map(|command| word(command.op.as_ref())).collect();
+                let words: Vec<_> = batch.commands.iter().map(describe_command).collect();
                 words.join(", ")
             }
             Err(error) => format!("BROKEN: {error}"),
         },
     }
+}
+
+fn describe_command(command: &Command) -> String {
+    let what = match &command.action {
+        None => word(command.base.op.as_ref()),
+        Some(Action::Configure(_)) => "configure the archive".into(),
+        Some(Action::Trim(horizon)) => format!("trim the archive up to revision {}", horizon.revision),
+        Some(Action::Erase(erase)) => format!("forget the past of {}", erase.key.escape_ascii()),
+        Some(Action::Elected(election)) => format!("archive the election of term {}", election.term),
+        Some(Action::ArchiveRoom(room)) => {
+            format!("member {:x} reports its room for the archive", room.member_id)
+        }
+        Some(Action::Scrub(_)) => "scrub".into(),
+        Some(Action::ReplaceMember(member)) => {
+            format!("replace member {:x} with {:x}", member.old_id, member.new_id)
+        }
+    };
+    let user = command.origin.as_ref().map_or(&command.base.user, |origin| &origin.user);
+    if user.is_empty() { what } else { format!("{what} by {}", user.escape_debug()) }
 }
 
 fn word(op: Option<&Op>) -> String {

@@ -27,8 +27,8 @@ pub enum OpenError {
     #[error("the raft log in {path} cannot be read or written")]
     Io { path: PathBuf, source: io::Error },
     #[error(
-        "the raft log is damaged: {path} does not check at byte {offset}; remove this member from the cluster, empty its \
-         data directory and add it again"
+        "the raft log is damaged: {path} does not check at byte {offset}; remove this member from the cluster, move its \
+         data directory aside and add it again, or restore a backup if it is the only member"
     )]
     Damaged { path: PathBuf, offset: usize },
     #[error("the raft log is damaged: {path} holds at byte {offset} what cannot be read")]

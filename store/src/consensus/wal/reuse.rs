@@ -1,6 +1,6 @@
 //! Keeps purged segments as files for later ones.
 //!
-//! Freeing a segment can hold up every sync on a disk that discards, for over 100 ms (docs/adr/0020-raft-log-in-segments.md).
+//! Freeing a segment can hold up every sync on a disk that discards, for over 100 ms (docs/design/store.md).
 //! The folder itself is the list of kept files, so they outlive a restart.
 //!
 //! Invariant: a file is overwritten only after it has durably lost its name as a segment, and while nobody reads it.

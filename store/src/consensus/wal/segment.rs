@@ -1,7 +1,7 @@
 //! Segment files: filled with zeros ahead of need, begun with a head, appended to with a sync each.
 //!
 //! The zeros are really written, not just allocated. A later sync then changes no metadata, which halves its time on a busy
-//! ext4 disk (docs/adr/0020-raft-log-in-segments.md).
+//! ext4 disk (docs/design/store.md).
 
 use std::io;
 use std::path::{Path, PathBuf};

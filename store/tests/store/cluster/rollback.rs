@@ -383,3 +383,46 @@ fn a_join_may_stop_halfway_and_catch_up_by_a_snapshot() {
         cluster.wait_for_value(joined, "second/49", "x", PATIENCE).await;
     });
 }
+
+/// The others call it by its new id, so no mark reaches it.
+#[test]
+fn a_founder_that_was_replaced_and_then_emptied_does_not_stay_a_second_cluster() {
+    let mut cluster = Cluster::start(1, |_| {});
+    let url = local_url();
+    cluster.block_on(async |cluster| cluster.add_member(0, &url, false).await.unwrap());
+    let second = cluster.join("m1", &url, |_| {});
+    cluster.ready(second).unwrap();
+    let founder = cluster.config(0);
+    cluster.block_on(async |cluster| {
+        cluster
+            .members(second)
+            .member_remove(pb::MemberRemoveRequest { id: founder.own_id() })
+            .await
+            .unwrap();
+    });
+    cluster.ended(0).unwrap();
+    cluster.block_on(async |cluster| {
+        cluster.add_member(second, &founder.listen_peer_urls[0], true).await.unwrap()
+    });
+
+    empty_disk(&cluster, 0);
+    let error = cluster.restart_with(0, |_| {}).and_then(|()| cluster.ended(0)).unwrap_err();
+    assert!(error.contains("quarantined") && error.contains("at its address"), "{error}");
+}
+
+#[test]
+fn a_forgotten_force_new_cluster_does_not_remove_running_members() {
+    let mut cluster = Cluster::start(1, |_| {});
+    cluster.kill(0);
+    cluster.restart_with(0, |config| config.force_new_cluster = true).unwrap();
+    let url = local_url();
+    cluster.block_on(async |cluster| cluster.add_member(0, &url, false).await.unwrap());
+    let second = cluster.join("m1", &url, |config| config.force_new_cluster = false);
+    cluster.ready(second).unwrap();
+    cluster.kill(0);
+
+    let refusal = cluster.restart_with(0, |_| {}).unwrap_err();
+    assert!(refusal.contains("remove that flag"), "{refusal}");
+    cluster.restart_with(0, |config| config.force_new_cluster = false).unwrap();
+    assert_eq!(cluster.block_on(async |cluster| cluster.member_list(second).await.len()), 2);
+}

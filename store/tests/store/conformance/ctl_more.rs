@@ -49,7 +49,7 @@ async fn history_is_every_version_newest_first_with_its_time() {
         history["history"].as_array().expect("a list").iter().all(|row| row["time"].is_string()),
         "{said}"
     );
-    assert_eq!(ok(&tool, "history nothing"), "\nexit Some(0)");
+    assert!(ok(&tool, "history nothing").starts_with("no version is known"));
     server.stop().await;
 }
 

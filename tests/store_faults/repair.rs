@@ -1,0 +1,267 @@
+//! A member whose data is lost, damaged or different leaves service, and repairs itself if a healthy majority allows it.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use balsa_lab::workloads::wire;
+use balsa_lab::{eventually, process};
+use balsa_store::backend::{Backend, Column, RocksBackend, WriteBatch};
+use balsa_store::membership::id_file;
+use balsa_wire::etcd::etcdserverpb::PutRequest;
+use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
+
+use crate::damage::flip_a_bit_of_the_log;
+use crate::load;
+use crate::members::Members;
+
+const PATIENCE: Duration = Duration::from_secs(60);
+/// The members that stay healthy, and the one that does not.
+const FIRST: usize = 0;
+const SECOND: usize = 1;
+const ODD: usize = 2;
+const KEY: &str = "key";
+const VALUE: &str = "the right value";
+
+/// Three members with an archive. [`ODD`] is stopped.
+fn start(flags: &[&'static str]) -> Result<Members> {
+    let mut members = Members::new(3)?;
+    members.flags = flags.to_vec();
+    members.start_all(None)?;
+    balsactl(&members, "archive keep k")?;
+    for value in ["an older value", VALUE] {
+        load::put(&members.endpoint(ODD), KEY, value)?;
+    }
+    members.process(ODD).stop()?;
+    Ok(members)
+}
+
+fn balsactl(members: &Members, line: &str) -> Result<String> {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_balsactl"));
+    let output = command.arg("--endpoints").arg(members.endpoint(FIRST)).args(line.split(' ')).output()?;
+    let text = String::from_utf8([output.stdout, output.stderr].concat())?;
+    ensure!(output.status.success(), "balsactl {line}: {text}");
+    Ok(text)
+}
+
+fn folder(members: &Members, member: usize) -> PathBuf {
+    members.data_dir(member).join("member")
+}
+
+fn odd_id(members: &Members) -> Result<u64> {
+    Ok(id_file::read(&folder(members, ODD))?.context("it has no id")?.ids.1)
+}
+
+fn copy(from: &Path, to: &Path) -> Result<()> {
+    process::run(Command::new("cp").arg("-a").args([from, to]))
+}
+
+/// Flips the last bit of the first record with this prefix, with valid checksums.
+fn change_a_record(folder: &Path, column: Column, prefix: &[u8]) -> Result<()> {
+    let backend: Box<dyn Backend> = Box::new(RocksBackend::open(&folder.join("state"), None)?);
+    let record = backend.read(|view| {
+        let mut cursor = view.cursor(column, prefix, &[]);
+        cursor.seek(prefix)?;
+        while cursor.item().is_some_and(|(_, value)| value.is_empty()) {
+            cursor.next()?;
+        }
+        Ok(cursor.item().map(|(key, value)| (key.to_vec(), value.to_vec())))
+    })?;
+    let (key, mut value) = record.context("there is no such record")?;
+    *value.last_mut().context("the record is empty")? ^= 1;
+    let mut batch = WriteBatch::default();
+    batch.put(column, key, value);
+    backend.write(&batch)?;
+    Ok(backend.sync()?)
+}
+
+/// Damages the first block of each table that has the value.
+fn flip_a_bit_of_a_table(folder: &Path) -> Result<()> {
+    let tables =
+        process::output(Command::new("grep").args(["-rl", "--include=*.sst", "the right"]).arg(folder))?;
+    for table in tables.lines() {
+        let mut bytes = fs::read(table)?;
+        bytes[8] ^= 1;
+        fs::write(table, bytes)?;
+    }
+    Ok(())
+}
+
+/// Each member writes the value that it has itself.
+fn rewrite_the_value(members: &Members) -> Result<()> {
+    let put = PutRequest { ignore_value: true, ..wire::put(KEY, "", 0) };
+    load::run(async { KvClient::new(load::connect(&members.endpoint(FIRST))).put(put).await })?;
+    Ok(())
+}
+
+fn expect_exit(members: &mut Members, words: &str) -> Result<()> {
+    let odd = members.process(ODD);
+    let status = eventually("the member exits", PATIENCE, || odd.ended().context("it runs"))?;
+    ensure!(status.code() == Some(1) && odd.log().contains(words), "{status}: {}", odd.log());
+    Ok(())
+}
+
+/// Returns where the former directory would be.
+fn expect_repair(members: &mut Members, cause: &str) -> Result<PathBuf> {
+    members.process(ODD).wait_for_log("joins its cluster again", PATIENCE)?;
+    let log = members.process(ODD).log();
+    ensure!(log.contains(cause), "{log}");
+    let value = eventually("it serves", PATIENCE, || load::get(&members.endpoint(ODD), KEY))?;
+    ensure!(value.as_deref() == Some(VALUE), "{value:?}");
+    eventually("all agree", PATIENCE, || balsactl(members, "verify --cluster"))?;
+    // Only a voter can lead.
+    let id = odd_id(members)?;
+    let line =
+        format!("--endpoints {},{} move-leader {id:x}", members.endpoint(SECOND), members.endpoint(ODD));
+    eventually("it votes", PATIENCE, || balsactl(members, &line))?;
+    Ok(members.data_dir(ODD).join(format!("member.replaced-by-{id:x}")))
+}
+
+#[test]
+fn a_member_that_applies_differently_exits_and_is_repaired_only_with_the_flag() -> Result<()> {
+    let members = &mut start(&[])?;
+    let old_id = odd_id(members)?;
+    change_a_record(&folder(members, ODD), Column::Kv, b"")?;
+    members.start(ODD, None)?;
+    rewrite_the_value(members)?;
+    expect_exit(members, &format!("balsactl member remove {old_id:x}"))?;
+    eventually("the majority serves", PATIENCE, || load::put(&members.endpoint(FIRST), "other", ""))?;
+    let inspected = balsactl(members, &format!("inspect {}", members.data_dir(ODD).display()))?;
+    ensure!(inspected.contains("quarantined       it applied"), "{inspected}");
+
+    members.flags.push("--auto-repair");
+    members.spawn(ODD, None)?;
+    let aside = expect_repair(members, "differently than a majority")?;
+    ensure!(id_file::read(&aside)?.is_some_and(|found| found.ids.1 == old_id));
+    Ok(())
+}
+
+#[test]
+fn damage_at_rest_is_found_by_verify_by_a_failed_read_and_by_the_schedule() -> Result<()> {
+    let members = &mut start(&["--auto-repair"])?;
+    change_a_record(&folder(members, ODD), Column::Meta, b"~u")?;
+    members.start(ODD, None)?;
+    let verdict = balsactl(members, "verify --cluster").expect_err("they differ").to_string();
+    ensure!(verdict.contains("member m2 has other archived changes than"), "{verdict}");
+    expect_repair(members, "its archived changes differ")?;
+
+    members.process(ODD).stop()?;
+    flip_a_bit_of_a_table(&folder(members, ODD))?;
+    members.start(ODD, None)?;
+    ensure!(load::get(&members.endpoint(ODD), KEY).ok().is_none_or(|value| value.as_deref() == Some(VALUE)));
+    expect_repair(members, "Corruption")?;
+
+    (0..3).try_for_each(|member| members.process(member).stop().map(drop))?;
+    change_a_record(&folder(members, ODD), Column::Kv, b"")?;
+    members.flags.push("--scrub-interval=1s");
+    members.start_all(None)?;
+    expect_repair(members, "a scrub found that its keys")?;
+
+    members.kill(ODD)?;
+    fs::remove_dir_all(folder(members, ODD))?;
+    members.spawn(ODD, None)?;
+    expect_exit(members, "it was repaired 3 times already")
+}
+
+#[test]
+fn an_older_an_empty_and_an_unreadable_disk_are_repaired() -> Result<()> {
+    let members = &mut start(&["--auto-repair"])?;
+    let own = folder(members, ODD);
+    copy(&own, &own.with_extension("copy"))?;
+    members.start(ODD, None)?;
+    load::put(&members.endpoint(ODD), "later", "")?;
+    members.kill(ODD)?;
+    fs::remove_dir_all(&own)?;
+    copy(&own.with_extension("copy"), &own)?;
+    members.spawn(ODD, None)?;
+    expect_repair(members, "empty or older")?;
+
+    members.kill(ODD)?;
+    fs::remove_dir_all(&own)?;
+    copy(&own.with_extension("copy"), &own)?;
+    members.spawn(ODD, None)?;
+    expect_repair(members, "permanently removed")?;
+
+    members.kill(ODD)?;
+    fs::remove_dir_all(members.data_dir(ODD))?;
+    // After a restore or a growth, the flags describe another cluster.
+    members.flags.push("--initial-cluster-token=stale");
+    members.spawn(ODD, None)?;
+    ensure!(!expect_repair(members, "already been bootstrapped")?.exists());
+
+    members.kill(ODD)?;
+    flip_a_bit_of_the_log(&own)?;
+    let inspected = balsactl(members, &format!("inspect {}", members.data_dir(ODD).display()));
+    ensure!(inspected.is_err_and(|error| error.to_string().contains("the raft log is damaged")));
+    members.spawn(ODD, None)?;
+    expect_repair(members, "the raft log is damaged").map(drop)
+}
+
+#[test]
+fn without_a_majority_a_difference_raises_the_alarm_and_nobody_is_repaired() -> Result<()> {
+    let members = &mut start(&["--auto-repair"])?;
+    let old_id = odd_id(members)?;
+    change_a_record(&folder(members, ODD), Column::Kv, b"")?;
+    members.start(ODD, None)?;
+    members.process(SECOND).stop()?;
+    eventually("the write", PATIENCE, || rewrite_the_value(members))?;
+    eventually("the alarm", PATIENCE, || {
+        ensure!(balsactl(members, "alarm list")?.contains("CORRUPT"));
+        Ok(())
+    })?;
+    ensure!(odd_id(members)? == old_id && members.process(ODD).ended().is_none());
+
+    members.start(SECOND, None)?;
+    members.process(ODD).wait_for_log("joins its cluster again", PATIENCE)?;
+    balsactl(members, "alarm disarm")?;
+    expect_repair(members, "no majority agrees with either").map(drop)
+}
+
+#[test]
+fn a_foreign_disk_a_possible_only_copy_and_a_removed_member_are_left_alone() -> Result<()> {
+    let members = &mut start(&["--auto-repair"])?;
+    let old_id = odd_id(members)?;
+    let own = folder(members, ODD);
+    let listed = balsactl(members, "member list")?;
+    fs::write(own.join("quarantine"), "it may hold the only copy\n")?;
+    members.spawn(ODD, None)?;
+    expect_exit(members, "it may hold the only copy")?;
+    fs::rename(&own, own.with_extension("own"))?;
+
+    let mut stranger = Members::new(1)?;
+    stranger.start_all(None)?;
+    stranger.process(0).stop()?;
+    members.process(SECOND).stop()?;
+    copy(&folder(members, SECOND), &own.with_extension("second"))?;
+    members.start(SECOND, None)?;
+    for foreign in [folder(&stranger, 0), own.with_extension("second")] {
+        copy(&foreign, &own)?;
+        members.spawn(ODD, None)?;
+        expect_exit(members, &format!("but m2 is member {old_id:x}"))?;
+        fs::remove_dir_all(&own)?;
+    }
+    ensure!(balsactl(members, "member list")? == listed);
+
+    balsactl(members, &format!("member remove {old_id:x}"))?;
+    fs::rename(own.with_extension("own"), &own)?;
+    fs::remove_file(own.join("quarantine"))?;
+    fs::remove_dir_all(own.join("wal"))?;
+    members.spawn(ODD, None)?;
+    expect_exit(members, "the cluster has no member with its name")
+}
+
+#[test]
+fn a_member_that_lacks_any_of_its_files_is_repaired() -> Result<()> {
+    let members = &mut start(&["--auto-repair"])?;
+    for damage in
+        ["rm state/0*/CURRENT", "rm state/0*/MANIFEST-*", ": >state/CURRENT_STATE", ": >id", "rm id"]
+    {
+        process::run(Command::new("sh").args(["-c", damage]).current_dir(folder(members, ODD)))?;
+        members.spawn(ODD, None)?;
+        fs::remove_dir_all(expect_repair(members, "to repair itself").context(damage)?)?;
+        members.process(ODD).stop()?;
+    }
+    Ok(())
+}
