@@ -9,6 +9,8 @@ workloads:
   - {kind: lease, clients: 4}
 faults:
   - {at: 3s, for: 1s, verb: upgrade, target: m1}
+  - {at: 6s, for: 1s, verb: move_leader, target: m1}
+  - {at: 7500ms, for: 1s, verb: move_leader, target: m3}
   - {at: 9s, for: 1s, verb: upgrade, target: m2}
   - {at: 15s, for: 1s, verb: downgrade, target: m1}
   - {at: 21s, for: 1s, verb: downgrade, target: m2}

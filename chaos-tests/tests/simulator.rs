@@ -185,6 +185,24 @@ fn leaders(trace: &str) -> impl Iterator<Item = (u64, String)> {
 /// One election timeout, 300 ms here, until it is plain that the disk hangs, and two for an election.
 const TAKE_OVER_MAX_MS: u64 = 900;
 
+/// m1 and m2 acknowledge writes alone. m2 loses them, m1 stops, and m3 returns first.
+#[test]
+fn a_member_that_lost_its_disk_elects_nobody_and_is_repaired() {
+    for is_emptied in [false, true] {
+        let schedule = [
+            (2_500, 0, Action::Fault(Fault::MoveLeader(0))),
+            (3_000, 4_000, Action::Fault(Fault::Kill(Target::Member(2)))),
+            (3_500, 2_000, Action::LoseDisk { target: Target::Member(1), is_emptied }),
+            (6_500, 3_000, Action::Fault(Fault::Kill(Target::Member(0)))),
+        ];
+        let schedule = schedule.map(|(at_ms, for_ms, action)| Entry { at_ms, for_ms, action });
+        let experiment = Experiment::new(&Options { keep_trace: true, ..options(1) });
+        let trace = check_experiment(&experiment.with_schedule(schedule.into())).trace;
+        assert!(trace.contains("is repaired"), "emptied: {is_emptied}");
+        assert_eq!(leaders(&trace).find(|(at_ms, _)| (6_500..9_500).contains(at_ms)), None);
+    }
+}
+
 #[test]
 fn removals_often_overlap() {
     let overlaps = |seed: &u64| {

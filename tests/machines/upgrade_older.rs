@@ -173,6 +173,9 @@ fn roll(store: &mut StoreCluster, release: Release, written: &watch::Receiver<Ve
         member.start()?;
         store.wait_serving(PATIENCE)?;
         await_writes(written)?;
+        if number == 0 {
+            change_leaders(store, written)?;
+        }
     }
     let keys = written.borrow().clone();
     for endpoint in store.endpoints() {
@@ -193,6 +196,26 @@ fn roll(store: &mut StoreCluster, release: Release, written: &watch::Receiver<Ve
         );
     }
     eprintln!("all members run {release:?}, and have all {} writes", keys.len());
+    Ok(())
+}
+
+/// The first member runs another program than the others. Leadership is transferred both ways, and both kinds must vote.
+fn change_leaders(store: &mut StoreCluster, written: &watch::Receiver<Vec<String>>) -> Result<()> {
+    for heir in [1, 0, 1] {
+        store.membership().move_leader(heir)?;
+        await_writes(written)?;
+    }
+    // Only the winner has the newest writes, so the member that missed them has to vote for it.
+    for [winner, voter] in [[0, 2], [2, 0]] {
+        store.membership().move_leader(1)?;
+        store.member(voter).kill()?;
+        await_writes(written)?;
+        store.member(1).kill()?;
+        store.member(voter).start()?;
+        ensure!(store.membership().leader(PATIENCE)? == winner);
+        store.member(1).start()?;
+        store.wait_serving(PATIENCE)?;
+    }
     Ok(())
 }
 

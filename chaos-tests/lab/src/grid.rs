@@ -1,5 +1,6 @@
 //! Runs a store with default flags whose links and disks are all slow, and measures whether it serves and replaces a dead leader.
 
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -32,7 +33,7 @@ pub struct Cell {
 }
 
 pub struct SlowStore {
-    faults: Vec<Job>,
+    _distance: Distance,
     cluster: StoreCluster,
     _data: TempDir,
 }
@@ -52,33 +53,12 @@ impl SlowStore {
             tls: false,
         })?;
         cluster.wait_serving(PATIENCE)?;
-        let mut store = Self { faults: Vec::new(), cluster, _data: data };
-        store.slow_down(cell)?;
-        Ok(store)
-    }
-
-    fn slow_down(&mut self, cell: Cell) -> Result<()> {
-        let peers = self
-            .cluster
-            .members()
-            .iter()
-            .map(|member| std::net::IpAddr::from(member.address()).into())
-            .collect();
-        let traffic = Traffic { incoming: true, peers: Some(peers), ..Traffic::default() };
-        let mut effects = vec![Effect::Drop { share: LOSS }];
-        if !cell.round_trip.is_zero() {
-            effects.push(Effect::Delay { latency: cell.round_trip / 2, jitter: cell.round_trip / 20 });
-        }
         for member in 0..cell.members.into() {
-            self.cluster.set_trouble(member, Trouble { sync_delay: cell.sync, ..Trouble::default() })?;
-            for effect in &effects {
-                let job =
-                    links::job(rand::random(), self.cluster.host(member), traffic.clone(), effect.clone());
-                links::inject(&job)?;
-                self.faults.push(job);
-            }
+            cluster.set_trouble(member, Trouble { sync_delay: cell.sync, ..Trouble::default() })?;
         }
-        Ok(())
+        let hosts: Vec<_> =
+            cluster.members().iter().map(|member| (member.host().namespace(), member.address())).collect();
+        Ok(Self { _distance: Distance::between(&hosts, cell.round_trip)?, cluster, _data: data })
     }
 
     pub fn cluster(&self) -> &StoreCluster {
@@ -101,9 +81,33 @@ impl SlowStore {
     }
 }
 
-impl Drop for SlowStore {
+/// Delays the packets between hosts and loses a few, until it is dropped.
+pub struct Distance(Vec<Job>);
+
+impl Distance {
+    /// Each host is a network namespace and its address.
+    pub fn between(hosts: &[(&str, Ipv4Addr)], round_trip: Duration) -> Result<Self> {
+        let mut distance = Self(Vec::new());
+        for (namespace, own) in hosts {
+            let others = hosts.iter().filter(|(_, address)| address != own);
+            let peers = others.map(|(_, address)| IpAddr::from(*address).into()).collect();
+            let traffic = Traffic { incoming: true, peers: Some(peers), ..Traffic::default() };
+            let delay = Effect::Delay { latency: round_trip / 2, jitter: round_trip / 20 };
+            for effect in
+                [Effect::Drop { share: LOSS }].into_iter().chain((!round_trip.is_zero()).then_some(delay))
+            {
+                let job = links::job_in(rand::random(), namespace, traffic.clone(), effect);
+                links::inject(&job)?;
+                distance.0.push(job);
+            }
+        }
+        Ok(distance)
+    }
+}
+
+impl Drop for Distance {
     fn drop(&mut self) {
-        for job in &self.faults {
+        for job in &self.0 {
             // The fault ends with its host anyway.
             drop(links::undo(job));
         }

@@ -248,7 +248,8 @@ impl Member {
         };
         let mut command = self.host.command(program);
         if matches!(self.target, Target::Balsa) {
-            command.arg("store");
+            // An older release would refuse the flags, and ignores the variables.
+            command.arg("store").env("ETCD_AUTO_REPAIR", "true").env("ETCD_SCRUB_INTERVAL", "5s");
         }
         let (client, peer) = (self.client_url(), self.peer_url());
         command.args([

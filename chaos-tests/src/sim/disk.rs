@@ -34,7 +34,7 @@ const HANGING_LOOK: Duration = Duration::from_millis(10);
 pub struct SimDisk(Arc<Mutex<Inner>>);
 
 #[derive(Default, Clone)]
-struct Image {
+pub struct Image {
     names: BTreeMap<PathBuf, u64>,
     files: BTreeMap<u64, Vec<u8>>,
 }
@@ -108,6 +108,18 @@ impl SimDisk {
 
     pub fn trouble(&self, change: impl FnOnce(&mut Trouble)) {
         change(&mut self.0.lock().trouble);
+    }
+
+    /// What is synced.
+    pub fn copy(&self) -> Image {
+        self.0.lock().stable.clone()
+    }
+
+    pub fn put_back(&self, copy: Image) {
+        let mut inner = self.0.lock();
+        inner.since.clear();
+        inner.live = copy.clone();
+        inner.stable = copy;
     }
 
     /// The process is gone; what it had written is in the machine's memory.

@@ -7,11 +7,13 @@ use std::time::Duration;
 
 use balsa_base::causes::with_causes;
 use balsa_store::Config;
+use balsa_store::config::Settings;
 use balsa_store::config::Url;
 use balsa_store::consensus::ConsensusHandle;
 use balsa_store::consensus::peers::Dialer;
 use balsa_store::consensus::raft_thread::RaftThread;
 use balsa_store::member::{Ground, Member};
+use balsa_store::repair;
 use futures::FutureExt;
 use http::{Request, Response};
 use parking_lot::Mutex;
@@ -31,6 +33,8 @@ pub const ELECTION_TIMEOUT: Duration = Duration::from_millis(300);
 /// Small, so that followers that lag need a snapshot.
 const SNAPSHOT_COUNT: u64 = 60;
 const CATCH_UP_ENTRIES: u64 = 20;
+/// Short, so that every run shows that healthy members agree.
+const SCRUB_INTERVAL: Duration = Duration::from_secs(3);
 const PEER_PORT: u16 = 2380;
 
 type Service = BoxCloneService<Request<Body>, Response<Body>, Infallible>;
@@ -43,6 +47,8 @@ pub struct Seat {
     pub consensus: Option<ConsensusHandle>,
     /// Why it ended by itself.
     pub ended: Option<String>,
+    /// The id that a repair has given it.
+    pub new_id: Option<u64>,
 }
 
 /// What a member is: this stays when it is restarted.
@@ -78,8 +84,16 @@ impl SimMember {
             dialer: dialer(network.clone(), self.place),
             open_state: Box::new(move |_| Ok(state.open())),
         };
-        machine.handle().spawn(live(self.identity.clone(), ground, self.seat.clone()));
+        if self.is_replaceable() {
+            machine.handle().spawn(request_repair(self.identity.clone(), ground.dialer, self.seat.clone()));
+        } else {
+            machine.handle().spawn(live(self.identity.clone(), ground, self.seat.clone()));
+        }
         self.machine = Some(machine);
+    }
+
+    pub fn is_replaceable(&self) -> bool {
+        matches!(repair::is_allowed_by_quarantine(&self.disk, &self.identity.config), Ok(Some(true)))
     }
 
     /// The machine is gone from one moment to the next.
@@ -145,6 +159,14 @@ async fn serve(network: Network, arrival: Arrival, service: Service) {
     outgoing::pump(network, call, false, body).await;
 }
 
+async fn request_repair(Identity { config, ids }: Identity, dialer: Dialer, seat: Arc<Mutex<Seat>>) {
+    let urls: Vec<Url> = config.initial_cluster.values().flatten().cloned().collect();
+    match repair::request_new_ids(&config, Some(ids), dialer, &urls).await {
+        Ok((_, id)) => seat.lock().new_id = Some(id),
+        Err(error) => seat.lock().ended = Some(format!("it cannot repair itself: {error}")),
+    }
+}
+
 async fn live(identity: Identity, ground: Ground, seat: Arc<Mutex<Seat>>) {
     let ended = run(&identity, ground, &seat).await;
     let mut seat = seat.lock();
@@ -155,7 +177,8 @@ async fn live(identity: Identity, ground: Ground, seat: Arc<Mutex<Seat>>) {
 /// What [`balsa_store::run()`] does, without ports. Returns why it ended.
 async fn run(identity: &Identity, ground: Ground, seat: &Mutex<Seat>) -> String {
     let Identity { config, ids } = identity;
-    let member = match Member::start(config, *ids, ground, &RaftThread::here()).await {
+    let settings = Settings { scrub_interval: SCRUB_INTERVAL, ..config.clone().into() };
+    let member = match Member::start_with(&settings, *ids, ground, &RaftThread::here()).await {
         Ok(member) => member,
         Err(error) => return with_causes(&error),
     };
@@ -168,7 +191,7 @@ async fn run(identity: &Identity, ground: Ground, seat: &Mutex<Seat>) -> String 
     let ending = async {
         tokio::select! {
             biased;
-            () = member.consensus().stopped().cancelled() => "raft stopped".to_owned(),
+            () = member.consensus().stopped().cancelled() => format!("raft stopped: {}", member.consensus().stop_reason()),
             () = member.removed().cancelled() => "removed".to_owned(),
         }
     };

@@ -101,6 +101,11 @@ pub enum Action {
         how: Closed,
         to_one: bool,
     },
+    /// At the end of the fault it stops, and its disk goes back to how it was at the beginning, or is emptied.
+    LoseDisk {
+        target: Target,
+        is_emptied: bool,
+    },
 }
 
 impl From<Timed> for Entry {
@@ -117,7 +122,7 @@ pub fn generate(seed: u64, members: usize) -> Vec<Timed> {
 pub(super) fn only_timed(entries: Vec<Entry>) -> Vec<Timed> {
     let timed = |Entry { at_ms, for_ms, action }| match action {
         Action::Fault(fault) => Some(Timed { at_ms, for_ms, fault }),
-        Action::ClosePort { .. } => None,
+        Action::ClosePort { .. } | Action::LoseDisk { .. } => None,
     };
     entries.into_iter().filter_map(timed).collect()
 }
@@ -137,6 +142,10 @@ pub(super) fn entries(seed: u64, members: usize) -> Vec<Entry> {
     let mut schedule: Vec<_> = faults.into_iter().chain(overlaps).map(Entry::from).collect();
     // Drawn last, so that the other faults of older seeds stay what they were.
     schedule.extend(closed_port(&mut random));
+    // A removal beside a lost disk can leave a cluster without a majority for good.
+    if !schedule.iter().any(|entry| matches!(entry.action, Action::Fault(Fault::Replace(_)))) {
+        schedule.extend(lost_disk(&mut random, members));
+    }
     schedule.sort_by_key(|entry| entry.at_ms);
     schedule
 }
@@ -163,6 +172,17 @@ fn closed_port(random: &mut SmallRng) -> Option<Entry> {
         action,
     };
     random.random_bool(0.25).then_some(entry)
+}
+
+fn lost_disk(random: &mut SmallRng, members: usize) -> Option<Entry> {
+    let target = Target::Member(random.random_range(0..members));
+    let action = Action::LoseDisk { target, is_emptied: random.random_bool(0.3) };
+    let entry = Entry {
+        at_ms: random.random_range(FIRST_MS..LAST_MS),
+        for_ms: random.random_range(LENGTH_MS),
+        action,
+    };
+    random.random_bool(0.5).then_some(entry)
 }
 
 fn fault(random: &mut SmallRng, members: usize) -> Fault {
@@ -219,6 +239,12 @@ impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Action::Fault(fault) => fault.fmt(f),
+            Action::LoseDisk { target, is_emptied: true } => {
+                write!(f, "the disk of {target} is emptied afterwards")
+            }
+            Action::LoseDisk { target, is_emptied: false } => {
+                write!(f, "the disk of {target} goes back afterwards")
+            }
             Action::ClosePort { target, how, to_one } => {
                 let effect = match how {
                     Closed::Refusing => "refuses",

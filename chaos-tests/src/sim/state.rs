@@ -56,6 +56,17 @@ impl StateDisk {
         inner.since.truncate(kept);
     }
 
+    /// What is synced.
+    pub fn copy(&self) -> MemoryBackend {
+        self.0.lock().synced.fork()
+    }
+
+    pub fn put_back(&self, copy: MemoryBackend) {
+        let mut inner = self.0.lock();
+        inner.since.clear();
+        inner.synced = copy;
+    }
+
     pub fn open(&self) -> Arc<dyn Backend> {
         let inner = self.0.lock();
         let memory = inner.synced.fork();

@@ -60,6 +60,10 @@ impl Machine {
         &self.name
     }
 
+    pub fn namespace(&self) -> &str {
+        &self.namespace
+    }
+
     pub fn address(&self) -> Ipv4Addr {
         self.state().address
     }

@@ -9,6 +9,7 @@ use balsa_lab::Condition;
 use balsa_lab::cluster::{KubeCluster, balancer, init, state};
 use balsa_lab::disk::{Metadata, server};
 use balsa_lab::faults::degrade::Degrade;
+use balsa_lab::faults::disk_loss::DiskLossVerb;
 use balsa_lab::faults::{self, Arena};
 use balsa_lab::scenario::Disk;
 use balsa_lab::topology::{Kind, Topology};
@@ -75,6 +76,8 @@ enum Fault {
     Plain(faults::Verb),
     #[command(flatten)]
     Degrade(Degrade),
+    #[command(flatten)]
+    DiskLoss(DiskLossVerb),
 }
 
 fn main() -> ExitCode {
@@ -128,14 +131,19 @@ fn run(Arguments { folder, verb }: Arguments, shape: Option<&str>) -> Result<()>
 }
 
 fn aim(cluster: &mut KubeCluster, verb: &Fault, shape: Option<&str>) -> Result<u64> {
-    let (verb, degrade) = match verb {
-        Fault::Plain(verb) => (verb.clone(), None),
-        Fault::Degrade(degrade) => (degrade.partition(), Some(degrade)),
+    let (verb, degrade, loss) = match verb {
+        Fault::Plain(verb) => (verb.clone(), None, None),
+        Fault::Degrade(degrade) => (degrade.partition(), Some(degrade), None),
+        Fault::DiskLoss(verb) => {
+            let (verb, loss) = verb.clone().split();
+            (verb, None, Some(loss))
+        }
     };
     let fault = verb
         .aim(cluster, &mut StdRng::from_rng(&mut rand::rng()))?
         .with_shape(shape, cluster)
-        .degraded(degrade);
+        .degraded(degrade)
+        .with_disk_loss(loss);
     println!("{}", fault.what(cluster));
     Ok(faults::note(cluster, fault))
 }

@@ -13,8 +13,9 @@ use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use serde::{Deserialize, Serialize};
 
+use super::disk_loss::DiskLoss;
 use super::kill::{kill_all, start_stopped};
-use super::{Act, Arena, part_names};
+use super::{Act, Arena, Fault, Part, part_names};
 use crate::Condition;
 
 /// Flipped bytes, in a row, as a bad sector would do it.
@@ -27,6 +28,9 @@ pub struct Corrupt {
     members: Vec<usize>,
     seed: u64,
     damages: Vec<Damage>,
+    /// Replaces the flipped bits.
+    #[serde(default)]
+    loss: Option<DiskLoss>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -39,7 +43,7 @@ struct Damage {
 
 impl Corrupt {
     pub fn new(members: Vec<usize>, seed: u64) -> Self {
-        Self { members, seed, damages: Vec::new() }
+        Self { members, seed, damages: Vec::new(), loss: None }
     }
 
     fn damage(&mut self, member: usize, folder: &Path, random: &mut StdRng) -> Result<()> {
@@ -70,9 +74,22 @@ impl Damage {
     }
 }
 
+impl Fault {
+    /// Turns a corruption into a loss of the same members' data.
+    #[doc(hidden)]
+    pub fn with_disk_loss(self, loss: Option<DiskLoss>) -> Self {
+        let Self::Corrupt(corrupt) = self else { return self };
+        Self::Corrupt(Corrupt { loss, ..corrupt })
+    }
+}
+
 impl Act for Corrupt {
     fn what(&self, arena: &dyn Arena) -> String {
-        format!("a file of {} is damaged while it is stopped", part_names(arena, &self.members))
+        let names = part_names(arena, &self.members);
+        self.loss.map_or_else(
+            || format!("a file of {names} is damaged while it is stopped"),
+            |loss| loss.what(&names),
+        )
     }
 
     fn parts(&self) -> &[usize] {
@@ -80,10 +97,17 @@ impl Act for Corrupt {
     }
 
     fn may_end_parts(&self) -> bool {
-        true
+        self.loss.is_none()
+    }
+
+    fn keeps_down(&self, number: usize, _: &Part) -> bool {
+        self.loss == Some(DiskLoss::DiskWipe) && self.members.contains(&number)
     }
 
     fn inject(&mut self, arena: &mut dyn Arena, held: &BTreeSet<usize>) -> Result<()> {
+        if let Some(loss) = self.loss {
+            return loss.inject(&self.members, arena, held);
+        }
         kill_all(arena, &self.members)?;
         let mut random = StdRng::seed_from_u64(self.seed);
         for member in self.members.clone() {
@@ -93,6 +117,9 @@ impl Act for Corrupt {
     }
 
     fn undo(&mut self, arena: &mut dyn Arena, held: &BTreeSet<usize>) -> Result<()> {
+        if let Some(loss) = self.loss {
+            return loss.undo(&self.members, arena, held);
+        }
         let parts = arena.parts();
         for damage in self.damages.drain(..) {
             if parts[damage.member].condition == Condition::Stopped {

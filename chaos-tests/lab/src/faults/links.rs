@@ -15,7 +15,11 @@ use crate::{Host, binary};
 const LENGTH: Duration = Duration::from_hours(30 * 24);
 
 pub fn job(id: u64, host: &Host, traffic: Traffic, effect: Effect) -> Job {
-    let network_namespace = Some(PathBuf::from("/run/netns").join(host.namespace()));
+    job_in(id, host.namespace(), traffic, effect)
+}
+
+pub fn job_in(id: u64, namespace: &str, traffic: Traffic, effect: Effect) -> Job {
+    let network_namespace = Some(PathBuf::from("/run/netns").join(namespace));
     Job {
         id,
         length: LENGTH,

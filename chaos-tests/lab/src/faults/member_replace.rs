@@ -55,7 +55,7 @@ impl Act for MemberReplace {
     }
 }
 
-fn wipe(folder: &Path) -> Result<()> {
+pub(super) fn wipe(folder: &Path) -> Result<()> {
     match std::fs::remove_dir_all(folder) {
         // An earlier fault of this kind was here.
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),

@@ -10,6 +10,8 @@ pub mod certificate_expiry;
 pub mod clock_step;
 pub mod corrupt;
 pub mod degrade;
+#[doc(hidden)]
+pub mod disk_loss;
 pub mod disk_trouble;
 #[cfg(test)]
 pub(crate) mod faults_test;

@@ -21,7 +21,10 @@ impl Extras {
     /// Completes a fault that comes from the scenario's plan with this index.
     pub(super) fn apply(&self, plan: usize, fault: Fault, arena: &dyn Arena) -> Fault {
         let Some(entry) = self.faults.get(plan) else { return fault };
-        fault.with_shape(entry.shape.as_deref(), arena).degraded(entry.degrade.as_ref())
+        fault
+            .with_shape(entry.shape.as_deref(), arena)
+            .degraded(entry.degrade.as_ref())
+            .with_disk_loss(entry.disk_loss)
     }
 
     pub(super) fn verb(&self, plan: usize) -> Option<&str> {

@@ -6,6 +6,7 @@ use serde_json::{Map, Value};
 
 use super::Plan;
 use crate::faults::degrade::Degrade;
+use crate::faults::disk_loss::DiskLoss;
 
 /// Experiments give these no duration. systemd restarts a killed Balsa after 5 s.
 const USUAL_LENGTHS: [(&str, &str); 2] = [("kill", "5s"), ("move_leader", "1s")];
@@ -17,6 +18,7 @@ pub struct Entry {
     pub verb: String,
     pub shape: Option<String>,
     pub degrade: Option<Degrade>,
+    pub disk_loss: Option<DiskLoss>,
 }
 
 /// For `deserialize_with`.
@@ -41,7 +43,17 @@ impl TryFrom<Map<String, Value>> for Entry {
             fields.insert("verb".into(), "partition".into());
             fields.entry("shape").or_insert("one_way".into());
         }
-        Ok(Self { plan: Plan::deserialize(fields)?, verb: verb.unwrap_or_default(), shape, degrade })
+        let disk_loss = fields.get("verb").and_then(|verb| DiskLoss::deserialize(verb).ok());
+        if disk_loss.is_some() {
+            fields.insert("verb".into(), "corrupt".into());
+        }
+        Ok(Self {
+            plan: Plan::deserialize(fields)?,
+            verb: verb.unwrap_or_default(),
+            shape,
+            degrade,
+            disk_loss,
+        })
     }
 }
 

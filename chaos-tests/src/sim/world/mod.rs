@@ -4,6 +4,7 @@
 //! time since their last turn, in a fixed order; to all others a turn comes after [`TURN_MAX_MS`]. All of it happens on one
 //! thread, and every choice comes from the seed.
 
+mod lost_disk;
 mod strike;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -60,6 +61,8 @@ pub struct World {
     /// Members whose end something explains, and until when.
     explained: BTreeMap<Place, u64>,
     unexplained: usize,
+    /// Members that have lost data, until they are repaired.
+    lost_disks: BTreeMap<Place, lost_disk::Leader>,
     leaders: Vec<Option<u64>>,
     /// Snapshots are files; nothing of their place is in any trace.
     dir: TempDir,
@@ -73,6 +76,7 @@ enum Undo {
     Weather,
     Disk(Place),
     Clock(Place),
+    LoseDisk(Place, lost_disk::DiskCopy, lost_disk::Leader),
 }
 
 impl World {
@@ -117,6 +121,7 @@ impl World {
             orders: Orders::default(),
             explained: BTreeMap::new(),
             unexplained: 0,
+            lost_disks: BTreeMap::new(),
             leaders: vec![None; count],
             dir,
         };
@@ -212,6 +217,9 @@ impl World {
     }
 
     fn start(&mut self, place: Place) {
+        if self.members[place].machine.is_none() && !self.may_start(place) {
+            return self.undo_at(self.now_ms + RESTART_MS, Undo::Start(place));
+        }
         let seed = self.seed.wrapping_mul(31).wrapping_add(place as u64 * 1_000);
         let member = &mut self.members[place];
         if member.machine.is_none() && !member.is_replaced {
@@ -253,6 +261,10 @@ impl World {
     /// A member that ended by itself.
     fn notice_ends(&mut self) {
         for place in 0..self.members.len() {
+            let new_id = self.members[place].seat.lock().new_id;
+            if let Some(id) = new_id {
+                self.finish_repair(place, id);
+            }
             let Some(reason) = self.members[place].seat.lock().ended.take() else { continue };
             let member = &mut self.members[place];
             member.stop(&self.network);
@@ -264,7 +276,12 @@ impl World {
             }
             let dir = self.dir.path().display().to_string();
             let text = format!("ended by itself: {}", reason.replace(&dir, ""));
-            if self.explained.get(&place).is_some_and(|until_ms| self.now_ms < *until_ms) {
+            let is_explained = if reason.contains("quarantined") {
+                self.lost_disks.contains_key(&place) && reason.contains("empty or older")
+            } else {
+                self.explained.get(&place).is_some_and(|until_ms| self.now_ms < *until_ms)
+            };
+            if is_explained {
                 self.trace.event(place, || text);
             } else {
                 self.incident(Some(place), text);

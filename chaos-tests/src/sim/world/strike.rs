@@ -16,6 +16,9 @@ impl World {
         let until_ms = self.now_ms + entry.for_ms;
         let struck = match &entry.action {
             Action::Fault(fault) => self.strike_fault(fault, until_ms),
+            Action::LoseDisk { target, is_emptied } => {
+                self.on(*target, |world, place| world.copy_disk(place, *is_emptied, until_ms))
+            }
             Action::ClosePort { target, how, to_one } => self.on(*target, |world, place| {
                 let mut ways = world.ways_in(place, false);
                 ways.truncate(if *to_one { 1 } else { ways.len() });
@@ -182,6 +185,7 @@ impl World {
     pub(super) fn undo(&mut self, undo: Undo) {
         match undo {
             Undo::Start(place) => self.start(place),
+            Undo::LoseDisk(place, copy, leader) => self.lose_disk(place, copy, leader),
             Undo::GoOn(place) => self.members[place].clock.stands_still = false,
             Undo::Uncut(ways) => ways.iter().for_each(|(from, to)| self.network.cut(*from, *to, false)),
             Undo::OpenPorts(ways, how) => {
