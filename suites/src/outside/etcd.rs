@@ -14,6 +14,13 @@ pub enum Client {
     Balsactl,
 }
 
+/// These tests demand a habit of etcd that costs time, and that Balsa has only behind a flag. All others run with the defaults.
+const FLAGS: [(&str, &str, &str); 3] = [
+    ("TestMemberAdd", "ETCD_RECONFIG_SETTLE_TIME", "5s"),
+    ("TestMemberRemove", "ETCD_RECONFIG_SETTLE_TIME", "5s"),
+    ("TestVerifyHashKVAfter", "ETCD_HASH_COMPACTIONS", "true"),
+];
+
 pub fn tests(
     builds: &Path,
     folder: &Path,
@@ -38,6 +45,10 @@ pub fn tests(
         tests.retain(|test| test.name.starts_with("TestCtl"));
     }
     tests.iter_mut().for_each(|test| test.arguments.push(format!("-bin-dir={}", links.display())));
+    for test in &mut tests {
+        let flags = FLAGS.iter().filter(|(prefix, ..)| package == "common" && test.name.starts_with(prefix));
+        test.variables.extend(flags.map(|(_, variable, value)| (*variable, value.into())));
+    }
     if package == "e2e" {
         // Some of these wait for a line of etcd's log without a deadline.
         tests.iter_mut().for_each(|test| test.arguments.push("-test.timeout=3m".to_owned()));

@@ -7,6 +7,7 @@ mod gateway_api;
 mod go_test;
 mod isolated;
 mod kubectl_cmd;
+mod leave;
 mod results;
 
 use std::path::{Path, PathBuf};
@@ -60,6 +61,8 @@ enum Name {
     EtcdRobustness,
     /// The HTTP and gRPC profiles of the Gateway API's conformance suite
     GatewayApi,
+    /// The steps of docs/how-to/leave.md, with etcd and kube-apiserver
+    Leave,
 }
 
 /// Run an outside test suite. Exits with 1 if a result differs from suites/expected/NAME.yaml
@@ -136,6 +139,7 @@ fn run_tests(options: &Options, builds: &Path, folder: &Path, results: &mut Resu
             let round = |round| tests.iter().cloned().map(move |test| test.in_round(round));
             (1..=ROBUSTNESS_ROUNDS).flat_map(round).collect()
         }
+        Name::Leave => return leave::run(options, builds, folder, results),
         Name::KubectlCmd => return kubectl_cmd::run(options, builds, folder, results),
         Name::ControllerRuntime => controller_runtime::tests(builds, folder, options.upstream)?,
         Name::EtcdCommon => etcd("common", Client::Etcdctl)?,
