@@ -60,7 +60,7 @@ build_tests() {
 
 # Builds the binaries that the tests outside of src/ start.
 prepare_integration_tests() {
-  build "${PROGRAMS[@]}" "${LAB[@]}"
+  build "${PROGRAMS[@]}" --example watch "${LAB[@]}"
   # tests/machines runs the binary as it is packaged.
   packaging/build --programs "$BALSA_BIN_DIR" --output "$CARGO_TARGET_DIR/test-package" --tree-only
   export BALSA_PACKAGED=$CARGO_TARGET_DIR/test-package/tree/usr/bin/balsa

@@ -7,3 +7,4 @@ mod nesting;
 mod nodes;
 mod private;
 mod user;
+mod watch_example;

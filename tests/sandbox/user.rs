@@ -40,7 +40,7 @@ impl User {
         Ok(user)
     }
 
-    fn install(&self, name: &str, program: &Path) -> Result<()> {
+    pub fn install(&self, name: &str, program: &Path) -> Result<()> {
         // A file that this process wrote could still be open in a child of another test, and would not start.
         if fs::hard_link(program, self.path(name)).is_err() {
             process::run(Command::new("cp").arg(program).arg(self.path(name)))?;
