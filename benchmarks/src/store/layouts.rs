@@ -1,5 +1,5 @@
 //! `./dev bench layouts`: ways to fetch the current values of 1,000 keys from RocksDB as they age, without a server or a cache of
-//! values (docs/adr/0038-lists-skip-history.md).
+//! values (docs/design/store.md).
 
 use std::hint::black_box;
 use std::sync::Arc;
