@@ -64,7 +64,7 @@ pub struct Member {
     pub lag_entries: Option<u64>,
     /// Describes its disk and each of its peers that stay slow.
     pub slow: Vec<String>,
-    /// What its last scrub found.
+    /// Describes the damage that its last scrub found.
     pub damage: Option<String>,
     pub size_bytes: i64,
     pub quota_bytes: i64,

@@ -372,7 +372,7 @@ pub(crate) const DISPUTE_ALARM_AFTER: Duration = Duration::from_secs(5);
 /// Scrubs that nobody asked for begin no sooner than this after a start, or after a scrub for the same cause.
 pub(crate) const SCRUB_DELAY: Duration = Duration::from_secs(600);
 pub(crate) const SCRUB_DEFAULT_INTERVAL: Duration = Duration::from_secs(6 * 3600);
-/// A scrub works at least this long at a time, and then rests so many times as long. That is about 3 % of a core.
+/// A scrub works at least this long at a time, and then rests so many times as long. That aims at 3 % of a core.
 pub(crate) const SCRUB_STEP: Duration = Duration::from_millis(1);
 pub(crate) const SCRUB_REST_FACTOR: u32 = 32;
 /// Apply may wait this long for a cancelled scrub.

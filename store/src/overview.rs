@@ -73,7 +73,7 @@ pub struct Report {
     pub overview: Option<Overview>,
     /// Describes its disk and each of its peers that stay slow.
     pub slow: Vec<String>,
-    /// What its last scrub found.
+    /// Describes the damage that its last scrub found.
     pub damage: Option<String>,
     /// The size of its archive on disk.
     pub archive_bytes: Option<u64>,

@@ -110,7 +110,7 @@ impl SimDisk {
         change(&mut self.0.lock().trouble);
     }
 
-    /// What is synced.
+    /// Returns the synced files.
     pub fn copy(&self) -> Image {
         self.0.lock().stable.clone()
     }

@@ -56,7 +56,7 @@ impl StateDisk {
         inner.since.truncate(kept);
     }
 
-    /// What is synced.
+    /// Returns the synced state.
     pub fn copy(&self) -> MemoryBackend {
         self.0.lock().synced.fork()
     }

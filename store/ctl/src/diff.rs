@@ -38,7 +38,7 @@ pub struct Args {
 struct Changed {
     old: Option<KeyValue>,
     new: Option<KeyValue>,
-    /// Who made the last of the changes.
+    /// Names the writer of the last change.
     writer: Option<String>,
 }
 

@@ -95,7 +95,7 @@ async fn hash(flags: &Flags, members: &mut [Member], findings: &mut Vec<String>)
             findings.extend(failed);
             return;
         }
-        // That revision may be compacted by now.
+        // The next attempt needs a newer revision, because a compaction may have passed this one.
         for member in members.iter_mut() {
             if let Ok(status) = status_of(flags, &member.endpoint).await {
                 member.status = status;

@@ -24,7 +24,7 @@ pub(crate) struct Comparer {
     pub interval: Duration,
 }
 
-/// What the comparison of scrubs remembers between its rounds.
+/// The comparison of scrubs keeps this state between its rounds.
 #[derive(Default)]
 struct ScrubRounds {
     /// Scrubs up to this log index need no further comparison.

@@ -27,7 +27,7 @@ pub async fn changes(flags: &Flags, connection: &Connection, key: Bytes) -> Resu
         revision: now.header.as_ref().map_or(0, |header| header.revision),
         newest: now.kvs.first().map(|kv| kv.mod_revision),
     };
-    // What a compaction left is read at its revision; what came after it is told by a watch.
+    // A range reads the version at the compact revision, and a watch delivers the later ones.
     let mut start = 1;
     loop {
         match follow(flags, connection, key.clone(), start, goal).await? {
@@ -115,7 +115,7 @@ async fn follow(
     }
 }
 
-/// What still comes after progress was told: an etcd before 3.4.25 and 3.5.8 tells it ahead of events (#15220).
+/// Collects late events. An etcd before 3.4.25 and 3.5.8 sends a progress notification ahead of them (#15220).
 async fn settle(
     mut answers: tonic::Streaming<pb::WatchResponse>,
     mut changes: Vec<Change>,
