@@ -387,6 +387,18 @@ pub(crate) const MAX_SET_ASIDE: usize = 3;
 /// An encoded origin is stored with each change of its transaction.
 pub(crate) const ORIGIN_BYTES: usize = 4 << 10;
 
+/// A defragmentation waits this long for reads that keep deleted records on the disk, before and after its rewrite.
+pub(crate) const DEFRAGMENT_VIEW_WAIT: Duration = Duration::from_secs(10);
+/// The check for room waits this long for such reads, which is enough for those of ordinary requests.
+pub(crate) const ROOM_VIEW_WAIT: Duration = Duration::from_millis(500);
+/// Between two questions to RocksDB about its views and merges.
+pub(crate) const STATE_POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// Below this much free space, the state takes one step of writes per pause while a merge runs: 4 MiB a second.
+pub(crate) const THROTTLE_FREE_BYTES: u64 = ARCHIVE_LEAVES_FREE_BYTES - WRITE_HEADROOM_BYTES;
+pub(crate) const THROTTLE_STEP_BYTES: u64 = 1 << 20;
+pub(crate) const THROTTLE_STEP_PAUSE: Duration = Duration::from_millis(250);
+/// One batch waits for at most so many steps, which is well below a request's timeout.
+pub(crate) const THROTTLE_MOST_STEPS: u64 = 8;
 /// RocksDB merges at most this much of the values at a time. It is its default.
 pub(crate) const LARGEST_MERGE_BYTES: u64 = 1600 << 20;
 /// A disk with less free space than this may soon be full.

@@ -51,6 +51,14 @@ impl Disk {
         Ok(blocks.blocks_free() * blocks.fragment_size())
     }
 
+    /// RocksDB may delete replaced files on another thread.
+    fn wait_for_free_mib(&self, mib: u64) -> Result<()> {
+        eventually("the space is back", PATIENCE, || {
+            ensure!(self.free_bytes()? > mib * MIB);
+            Ok(())
+        })
+    }
+
     /// Lets another program's file take the rest.
     fn leave_mib(&self, left: u64) -> Result<()> {
         let file = File::options().append(true).create(true).open(self.0.data_dir().join("other"))?;
@@ -82,10 +90,7 @@ fn the_archive_gives_way_when_the_disk_fills_and_a_lower_limit_frees_the_rest() 
     disk.leave_mib(150)?;
 
     member.wait_for_log("the oldest history was dropped", PATIENCE)?;
-    eventually("the space is back", PATIENCE, || {
-        ensure!(disk.free_bytes()? > 256 * MIB);
-        Ok(())
-    })?;
+    disk.wait_for_free_mib(256)?;
     ensure!(value_at(place, 7, revision).is_err() && value_at(place, 7, newer)? == value(7));
     keep_history(place, MIB)?;
     eventually("the archive's tables are gone", PATIENCE, || {
@@ -137,8 +142,26 @@ fn a_member_on_a_full_disk_refuses_to_defragment_and_is_shrunk_with_its_reserve(
     let _member = place.start_serving(&mut place.member(&["--log-level=info"]))?;
     delete_and_compact(place)?;
     load::defragment(&place.endpoint())?;
-    ensure!(disk.free_bytes()? > 150 * MIB);
+    disk.wait_for_free_mib(150)?;
     ensure!(load::get(&place.endpoint(), "kept")?.as_deref() == Some("yes"));
+    Ok(())
+}
+
+#[test]
+fn a_running_scrub_keeps_no_deleted_values_from_a_defragmentation() -> Result<()> {
+    let disk = Disk::of_mib(1000)?;
+    let place = &disk.0;
+    let _member = place.start_serving(&mut place.member(&["--log-level=info", "--scrub-interval=1s"]))?;
+    fill(place, 60)?;
+    // The scrub takes longer to read tables than write buffers.
+    load::defragment(&place.endpoint())?;
+    load::put(&place.endpoint(), "before the scrub", "")?;
+    wait_for_last_entry(place, "scrub")?;
+
+    delete_and_compact(place)?;
+    load::defragment(&place.endpoint())?;
+
+    ensure!(gauge(place, "etcd_mvcc_db_total_size_in_bytes")? < 10 * MIB);
     Ok(())
 }
 
@@ -157,8 +180,7 @@ fn a_disk_that_the_values_have_filled_is_shrunk_with_the_reserve() -> Result<()>
     let _member = place.start_serving(&mut place.member(&["--log-level=info"]))?;
     delete_and_compact(place)?;
     load::defragment(&place.endpoint())?;
-    ensure!(disk.free_bytes()? > 200 * MIB);
-    Ok(())
+    disk.wait_for_free_mib(200)
 }
 
 #[test]
@@ -183,11 +205,7 @@ fn on_a_tight_disk_a_backup_keeps_the_history_and_a_large_lease_drops_it() -> Re
 
     ensure!(value_at(place, 7, revision)? == value(7));
 
-    eventually("the member has reported its room", PATIENCE, || {
-        let last = look(&place.data_dir().join("member/wal"))?.last(1);
-        ensure!(last.iter().any(|entry| entry.what.contains("reports its room")));
-        Ok(())
-    })?;
+    wait_for_last_entry(place, "reports its room")?;
     load::run(async {
         LeaseClient::new(load::connect(&place.endpoint()))
             .lease_revoke(LeaseRevokeRequest { id: lease })
@@ -283,10 +301,22 @@ fn value_at(place: &Place, number: u64, revision: i64) -> Result<Vec<u8>> {
     Ok(page.into_inner().kvs.first().context("the key existed")?.value.to_vec())
 }
 
+fn wait_for_last_entry(place: &Place, text: &str) -> Result<()> {
+    eventually(&format!("the last entry of the log says {text:?}"), PATIENCE, || {
+        let last = look(&place.data_dir().join("member/wal"))?.last(1);
+        ensure!(last.iter().any(|entry| entry.what.contains(text)));
+        Ok(())
+    })
+}
+
 fn archive_bytes(place: &Place) -> Result<u64> {
+    gauge(place, "balsa_store_archive_disk_bytes")
+}
+
+fn gauge(place: &Place, name: &str) -> Result<u64> {
     let page = balsa_lab::process::output(
         Command::new("curl").args(["-sf", "--noproxy", "*"]).arg(place.endpoint() + "/metrics"),
     )?;
-    let value = page.lines().find_map(|line| line.strip_prefix("balsa_store_archive_disk_bytes "));
+    let value = page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
     Ok(value.context("the metric is missing")?.parse::<f64>()? as u64)
 }

@@ -11,6 +11,7 @@ pub(crate) mod space;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -109,6 +110,12 @@ pub trait Backend: Send + Sync + std::fmt::Debug + 'static {
     #[doc(hidden)]
     fn defragment_archive(&self) -> Result<(), BackendError> {
         Ok(())
+    }
+
+    /// Waits until no view is older than the state of this moment. Returns false after `limit`.
+    #[doc(hidden)]
+    fn wait_for_open_views(&self, _limit: Duration) -> bool {
+        true
     }
 
     /// Resumes or pauses the merges of the values' files that run by themselves. On a tight disk they begin paused.

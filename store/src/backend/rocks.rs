@@ -12,7 +12,8 @@
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 use balsa_base::blocking::in_place;
 use bytes::Bytes;
@@ -40,6 +41,7 @@ pub struct RocksBackend {
     root: PathBuf,
     generation: u64,
     allows_merges: AtomicBool,
+    written_bytes: AtomicU64,
     /// Dropped after the database, whose files they are.
     files: Files,
     /// Held while the database is open, and dropped after it. Shutdown waits for it.
@@ -91,7 +93,16 @@ impl RocksBackend {
         // Only now is it certain that no other process is about to put one of them in force.
         remove_other_generations(root, generation).map_err(failed)?;
         write_pointer(root, generation).map_err(failed)?;
-        Ok(Self { db, cache, root: root.into(), generation, files: Files::of(dir), open, allows_merges })
+        Ok(Self {
+            db,
+            cache,
+            root: root.into(),
+            generation,
+            files: Files::of(dir),
+            open,
+            allows_merges,
+            written_bytes: 0.into(),
+        })
     }
 
     /// Opens the generation in force without changing a file, also beside a process that has it open.
@@ -120,6 +131,7 @@ impl RocksBackend {
             files: Files::of(dir),
             open: None,
             allows_merges: false.into(),
+            written_bytes: 0.into(),
         })
     }
 
@@ -156,6 +168,27 @@ impl RocksBackend {
         Ok(())
     }
 
+    /// Slows writes down while a merge runs on a nearly full disk. They would otherwise fill it before the merge frees its input.
+    fn throttle(&self, bytes: u64) {
+        let before = self.written_bytes.fetch_add(bytes, Ordering::Relaxed);
+        let steps = (before + bytes) / limits::THROTTLE_STEP_BYTES - before / limits::THROTTLE_STEP_BYTES;
+        let may_write = || {
+            FileSystem::of(&self.root).is_none_or(|disk| disk.free_bytes >= limits::THROTTLE_FREE_BYTES)
+                || self.property(Column::Kv, "rocksdb.num-running-compactions") == 0
+        };
+        if steps > 0 && !may_write() {
+            let pause = limits::THROTTLE_STEP_PAUSE * steps.min(limits::THROTTLE_MOST_STEPS) as u32;
+            in_place(|| wait_until(pause, may_write));
+        }
+    }
+
+    fn has_replaced_files(&self) -> bool {
+        let is_pinned =
+            |column| self.property(column, "rocksdb.total-sst-files-size") > self.stored_bytes(column);
+        Column::ALL.into_iter().any(is_pinned)
+            || self.property(Column::Kv, "rocksdb.obsolete-sst-files-size") > 0
+    }
+
     fn stored_bytes(&self, column: Column) -> u64 {
         self.property(column, "rocksdb.live-sst-files-size")
     }
@@ -183,6 +216,7 @@ impl Backend for RocksBackend {
     }
 
     fn write(&self, batch: &WriteBatch) -> Result<(), BackendError> {
+        self.throttle(batch.size_bytes() as u64);
         let families = Column::ALL.map(|column| self.family(column));
         let mut writes = rocksdb::WriteBatch::with_capacity_bytes(batch.size_bytes());
         for change in batch.changes() {
@@ -235,15 +269,29 @@ impl Backend for RocksBackend {
             files,
             open: self.open.clone(),
             allows_merges,
+            written_bytes: 0.into(),
         }))
     }
 
     fn defragment(&self) -> Result<(), BackendError> {
-        Column::ALL.into_iter().try_for_each(|column| self.rewrite(column))
+        self.wait_for_open_views(limits::DEFRAGMENT_VIEW_WAIT);
+        Column::ALL.into_iter().try_for_each(|column| self.rewrite(column))?;
+        // A cursor that began during the rewrite keeps the replaced files.
+        wait_until(limits::DEFRAGMENT_VIEW_WAIT, || !self.has_replaced_files());
+        Ok(())
     }
 
     fn defragment_archive(&self) -> Result<(), BackendError> {
         self.rewrite(Column::Meta)
+    }
+
+    fn wait_for_open_views(&self, limit: Duration) -> bool {
+        let newest = self.db.latest_sequence_number();
+        wait_until(limit, || {
+            let oldest = self.property(Column::Kv, "rocksdb.oldest-snapshot-sequence");
+            // RocksDB answers 0 if no view is open.
+            oldest == 0 || oldest >= newest
+        })
     }
 
     fn allow_merges(&self, allowed: bool) {
@@ -284,6 +332,18 @@ impl Backend for RocksBackend {
         size.in_use_bytes = size.in_use_bytes.min(size.total_bytes);
         size
     }
+}
+
+/// Polls, because RocksDB has no event for the end of a view or a merge. Returns false after `limit`.
+fn wait_until(limit: Duration, condition: impl Fn() -> bool) -> bool {
+    let began = Instant::now();
+    while !condition() {
+        if began.elapsed() >= limit {
+            return false;
+        }
+        std::thread::sleep(limits::STATE_POLL_INTERVAL);
+    }
+    true
 }
 
 fn read_failed(column: Column, source: rocksdb::Error) -> BackendError {

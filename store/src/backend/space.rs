@@ -6,7 +6,7 @@ use std::path::Path;
 use nix::sys::statvfs::statvfs;
 
 use super::{Backend, BackendError, Column};
-use crate::limits::{ARCHIVE_REWRITE_STEP_BYTES, LARGEST_MERGE_BYTES, WRITE_HEADROOM_BYTES};
+use crate::limits::{ARCHIVE_REWRITE_STEP_BYTES, LARGEST_MERGE_BYTES, ROOM_VIEW_WAIT, WRITE_HEADROOM_BYTES};
 
 #[derive(Debug, Clone, Copy)]
 pub struct DiskUsage {
@@ -50,7 +50,12 @@ pub fn check_room(backend: &dyn Backend, column: Column) -> Result<(), BackendEr
     if with_headroom(stored) <= disk.free_bytes {
         return Ok(());
     }
-    require(column, with_headroom(live_bytes(backend, column, stored)?), disk.free_bytes)
+    require(column, with_headroom(live_bytes(backend, column, stored)?), disk.free_bytes)?;
+    if backend.wait_for_open_views(ROOM_VIEW_WAIT) {
+        return Ok(());
+    }
+    // A rewrite also copies the deleted records that an older view can still see.
+    require(column, with_headroom(stored), disk.free_bytes)
 }
 
 /// Refuses a step of a rewrite that does not fit.
@@ -79,4 +84,31 @@ fn live_bytes(backend: &dyn Backend, column: Column, limit: u64) -> Result<u64, 
         }
         Ok(bytes.min(limit))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::backend::WriteBatch;
+    use crate::backend::rocks::RocksBackend;
+
+    #[test]
+    fn only_a_view_from_before_the_last_write_is_waited_for() {
+        let dir = tempfile::tempdir().unwrap();
+        let backend = RocksBackend::open(dir.path(), None).unwrap();
+        let mut batch = WriteBatch::default();
+        batch.delete(Column::Kv, b"key".to_vec());
+        backend.write(&batch).unwrap();
+
+        let mut read = |_: &dyn crate::backend::View| {
+            assert!(backend.wait_for_open_views(Duration::ZERO));
+            backend.write(&batch).unwrap();
+            assert!(!backend.wait_for_open_views(Duration::ZERO));
+        };
+        backend.view(&mut read).unwrap();
+
+        assert!(backend.wait_for_open_views(Duration::ZERO));
+    }
 }
