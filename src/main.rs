@@ -2,52 +2,13 @@
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
-mod addons;
-mod after_restore;
-mod age;
-mod alias;
 mod backup;
-mod backup_schedule;
-mod certs;
-mod cluster_lock;
-mod down;
-mod duty;
-mod environment_file;
-mod image;
-mod join;
-mod layout;
-mod lock;
-mod logging;
+mod cli;
+mod cluster;
+mod components;
+mod host;
 mod machine;
-mod manifests;
-mod manual;
-mod monitoring;
-mod node;
-mod other_node;
-mod part;
-mod preexisting;
-mod presence;
-mod process;
-mod reconfigure;
-mod restore;
-mod retry;
-mod runtime;
 mod sandbox;
-mod service;
-mod settings;
-mod shutdown;
-mod simulate_nodes;
-mod standalone_store;
-mod status;
-mod step;
-mod support_bundle;
-mod sync;
-mod systemd;
-mod table;
-mod token;
-mod up;
-mod upgrade;
-mod vip;
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -61,7 +22,12 @@ use balsa_store::flags::environment;
 use clap::{CommandFactory, Parser, Subcommand};
 use tokio_util::sync::CancellationToken;
 
-use systemd::when_ready;
+use backup::restore;
+use cli::{alias, logging, manual};
+use cluster::{certs, machines, node, reconfigure, settings, status, token, upgrade};
+use host::systemd::when_ready;
+use host::{environment_file, runtime, shutdown, systemd};
+use machine::{down, image, join, support_bundle, up};
 
 /// One allocator for Rust and for RocksDB's C++.
 #[global_allocator]
@@ -120,7 +86,7 @@ enum Verb {
     /// Run a private control plane for tests, without root and without a real node.
     Sandbox(sandbox::Args),
     /// Add nodes to any cluster whose pods start, complete and fail without running anything.
-    SimulateNodes(simulate_nodes::Args),
+    SimulateNodes(sandbox::simulate_nodes::Args),
     /// Run a member of the etcd-compatible store, with etcd's flags.
     Store(Box<balsa_store::args::Flags>),
     /// Run the API server on a Balsa store or etcd, with kube-apiserver's flags.
@@ -227,7 +193,7 @@ fn takes_underscores(words: &[OsString]) -> bool {
 
 fn fail(error: &anyhow::Error) -> ExitCode {
     eprintln!("balsa: {error:#}");
-    if error.is::<machine::state::Removed>() {
+    if error.is::<machines::state::Removed>() {
         ExitCode::from(systemd::NO_RESTART)
     } else {
         ExitCode::FAILURE
@@ -258,7 +224,7 @@ async fn run(verb: Verb) -> Result<ExitCode> {
         Verb::Sandbox(args) => return sandbox::run(args).await,
         Verb::At(args) => return sandbox::at::run(args).await,
         Verb::Chaos(command) => return Ok(balsa_experiments::commands::run(command).await),
-        Verb::SimulateNodes(args) => simulate_nodes::run(args).await,
+        Verb::SimulateNodes(args) => sandbox::simulate_nodes::run(args).await,
         Verb::Console(args) => balsa_console::run(args).await,
         Verb::History(command) => balsa_history::run(command).await,
         Verb::Status(args) => status::run(&args).await,
@@ -291,7 +257,7 @@ async fn run(verb: Verb) -> Result<ExitCode> {
             logging::init_machine(&level, args.up.log_format);
             restore::recover::run(*args).await
         }
-        Verb::Store(args) => standalone_store::run(*args, when_ready(), shutdown).await,
+        Verb::Store(args) => components::store::run(*args, when_ready(), shutdown).await,
         Verb::Apiserver(args) => {
             logging::init_kubernetes(&args.common.log);
             shutdown::on_signal(&shutdown)?;

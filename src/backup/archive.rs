@@ -23,9 +23,9 @@ use serde::{Deserialize, Serialize};
 use super::KEY_FILES;
 use super::limits::{SMALL_FILE_BYTES, SMALL_FILES, SNAPSHOT_BYTES};
 use super::spool::Spool;
-use crate::age::{self, Recipient, Secret};
-use crate::machine::shared_config::{self, SharedConfig};
-use crate::machine::{ClusterSettings, State};
+use crate::backup::age::{self, Recipient, Secret};
+use crate::cluster::machines::shared_config::{self, SharedConfig};
+use crate::cluster::machines::{ClusterSettings, State};
 
 pub const FORMAT: u32 = 1;
 /// The same layout. Release 0.1 refuses it, because it would restore the store without the keys of its Secrets.

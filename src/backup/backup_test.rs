@@ -17,7 +17,7 @@ use super::s3_mock::{Fault, Mock};
 use super::spool::Spool;
 use super::take::deposit;
 use super::{Destination, KEY_FILES};
-use crate::machine::ClusterSettings;
+use crate::cluster::machines::ClusterSettings;
 
 fn spool(bytes: &[u8], dir: &Path) -> Spool {
     let spool = Spool::new(dir).unwrap();
@@ -121,7 +121,7 @@ async fn a_bucket_gets_only_ciphertext_which_the_private_key_opens() {
     let bytes = upload().await.unwrap().bytes;
     assert_eq!(destination.backups().await.unwrap(), [(name.clone(), bytes)]);
     let stored = mock.lock().unwrap().objects[file].clone();
-    assert!(crate::age::is_encrypted(&stored));
+    assert!(crate::backup::age::is_encrypted(&stored));
     assert_eq!(
         destination.digest(file, dir).await.unwrap().to_string(),
         format!("{:x}", Sha256::digest(stored))

@@ -11,8 +11,8 @@ use super::folder;
 use super::name::Name;
 use super::s3::{self, S3};
 use super::spool::Spool;
-use crate::age::Secret;
-use crate::machine::digest::Digest;
+use crate::backup::age::Secret;
+use crate::cluster::machines::digest::Digest;
 
 pub enum Destination {
     Folder(PathBuf),

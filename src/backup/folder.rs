@@ -8,7 +8,7 @@ use tokio::fs::{self, DirBuilder, File};
 
 use super::destination::Entry;
 use super::name::UNFINISHED;
-use crate::presence::if_found;
+use crate::host::presence::if_found;
 
 pub async fn list(dir: &Path) -> io::Result<Vec<Entry>> {
     let mut files = Vec::new();
@@ -35,7 +35,7 @@ pub async fn put(dir: &Path, name: &str, source: &Path) -> io::Result<()> {
         let _ = fs::remove_file(&unfinished).await;
         return Err(error);
     }
-    crate::step::reached("backup written");
+    crate::host::step::reached("backup written");
     atomic_file::commit_async(&unfinished, &dir.join(name)).await
 }
 

@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use tokio::io::AsyncReadExt;
 
 use super::limits::SMALL_FILE_BYTES;
-use crate::age::Secret;
+use crate::backup::age::Secret;
 
 #[derive(Debug, clap::Args)]
 pub struct IdentityFile {

@@ -3,6 +3,8 @@
 //! Promised: a backup is reported only after it was read back from its destination, and older ones are deleted only
 //! then. The file holds every Secret and the keys of the CAs, and is encrypted only if the machine has recipients.
 
+pub mod after_restore;
+pub mod age;
 pub mod archive;
 #[cfg(test)]
 mod backup_test;
@@ -13,10 +15,12 @@ pub mod limits;
 pub mod name;
 mod policy;
 pub mod receipt;
+pub mod restore;
 mod retention;
 mod s3;
 #[cfg(test)]
 mod s3_mock;
+pub mod schedule;
 pub mod spool;
 pub mod take;
 mod verbs;
@@ -30,5 +34,5 @@ pub use verbs::{Args, most_advanced, run};
 pub const KEY_FILES: [&str; 5] =
     ["pki/ca.crt", "pki/ca.key", "pki/front-proxy-ca.crt", "pki/front-proxy-ca.key", "pki/sa.key"];
 /// A backup also holds these, if the machine has them.
-pub const OPTIONAL_FILES: [&str; 2] = [TOKEN_VERIFIERS, crate::machine::shared_config::FILE];
+pub const OPTIONAL_FILES: [&str; 2] = [TOKEN_VERIFIERS, crate::cluster::machines::shared_config::FILE];
 pub const TOKEN_VERIFIERS: &str = "pki/sa.pub";

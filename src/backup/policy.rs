@@ -7,10 +7,10 @@ use anyhow::{Context, Result, ensure};
 
 use super::destination::Destination;
 use super::retention::Retention;
-use crate::age::Recipient;
-use crate::layout::Layout;
-use crate::machine::State;
-use crate::machine::backup_policy::{Content, Location, Policy, Recipients};
+use crate::backup::age::Recipient;
+use crate::cluster::machines::State;
+use crate::cluster::machines::backup_policy::{Content, Location, Policy, Recipients};
+use crate::host::layout::Layout;
 
 const DEFAULT_COUNT: usize = 28;
 /// Keeps the header far below the size that a reader accepts.

@@ -7,10 +7,10 @@ use balsa_apiserver::pki::write_private;
 use balsa_base::blocking::in_place;
 use serde::{Deserialize, Serialize};
 
-use crate::layout::Layout;
-use crate::lock::FilesLock;
-use crate::machine::digest::Digest;
-use crate::machine::record::LastBackup;
+use crate::cluster::machines::digest::Digest;
+use crate::cluster::machines::record::LastBackup;
+use crate::host::layout::Layout;
+use crate::host::lock::FilesLock;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Receipt {
@@ -26,7 +26,7 @@ impl Receipt {
 
     /// An unreadable receipt proves no backup.
     pub fn read(layout: &Layout) -> Option<Self> {
-        serde_json::from_slice(&crate::presence::read(&Self::file(layout)).ok()?).ok()
+        serde_json::from_slice(&crate::host::presence::read(&Self::file(layout)).ok()?).ok()
     }
 
     pub fn save(&self, layout: &Layout) -> Result<()> {

@@ -180,7 +180,8 @@ fn credentials(variable: impl Fn(&str) -> Option<String>) -> Result<Credentials>
 }
 
 fn client(ca_file: Option<String>) -> Result<HttpsClient> {
-    let roots = roots(ca_file.map(|path| crate::presence::read(path.as_ref())).transpose()?.as_deref())?;
+    let roots =
+        roots(ca_file.map(|path| crate::host::presence::read(path.as_ref())).transpose()?.as_deref())?;
     let tls = balsa_base::tls_client::anonymous(balsa_base::server_cert::verifier(roots));
     Ok(HttpsClient::of_schemes(Schemes::HttpToo, tls, None))
 }

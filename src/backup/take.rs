@@ -17,15 +17,15 @@ use super::name::Name;
 use super::receipt::Receipt;
 use super::spool::Spool;
 use super::{KEY_FILES, OPTIONAL_FILES};
-use crate::age::{Recipient, Secret};
-use crate::layout::Layout;
-use crate::lock::FilesLock;
-use crate::machine::State;
-use crate::machine::backup_policy::Content;
-use crate::machine::digest::Digest;
-use crate::machine::record::LastBackup;
-use crate::machine::store_client::plain;
-use crate::presence;
+use crate::backup::age::{Recipient, Secret};
+use crate::cluster::machines::State;
+use crate::cluster::machines::backup_policy::Content;
+use crate::cluster::machines::digest::Digest;
+use crate::cluster::machines::record::LastBackup;
+use crate::cluster::machines::store_client::plain;
+use crate::host::layout::Layout;
+use crate::host::lock::FilesLock;
+use crate::host::presence;
 
 pub async fn take(
     layout: &Layout,
@@ -50,7 +50,7 @@ pub async fn take(
     let sha256 = Digest::of(&archive.path()).await?;
     let receipt =
         Receipt { backup: deposit(destination, &name, archive, secret, &layout.data_dir).await?, sha256 };
-    crate::step::reached("backup checked");
+    crate::host::step::reached("backup checked");
     receipt.save(layout)?;
     Ok((name, receipt.backup))
 }
@@ -76,7 +76,7 @@ pub async fn deposit(
     scratch: &Path,
 ) -> Result<LastBackup> {
     destination.put(&name.to_string(), archive).await?;
-    crate::step::reached("backup stored");
+    crate::host::step::reached("backup stored");
     let checked = read_back(destination, name, secret, scratch).await;
     if checked.is_err()
         && let Err(error) = destination.delete(&name.to_string()).await

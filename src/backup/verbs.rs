@@ -11,11 +11,11 @@ use super::IdentityFile;
 use super::destination::Destination;
 use super::limits::STORE_STATUS;
 use super::take::take;
-use crate::layout::Layout;
-use crate::machine::backup_policy::{Content, Location, Recipients};
-use crate::machine::{Admin, State, StoreClient};
-use crate::presence;
-use crate::table::size;
+use crate::cli::table::size;
+use crate::cluster::machines::backup_policy::{Content, Location, Recipients};
+use crate::cluster::machines::{Admin, State, StoreClient};
+use crate::host::layout::Layout;
+use crate::host::presence;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {

@@ -9,8 +9,8 @@ use balsa_machinery::json::text;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
-use crate::manifests::folder::Listing;
-use crate::manifests::manifest::Manifest;
+use crate::cluster::manifests::folder::Listing;
+use crate::cluster::manifests::manifest::Manifest;
 
 const FIELD_MANAGER: &str = "balsa-sandbox";
 const SERVED_TIMEOUT: Duration = Duration::from_secs(20);

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 use sha2::{Digest, Sha256};
 
-use crate::alias;
-use crate::presence::{exists, if_found};
+use crate::cli::alias;
+use crate::host::presence::{exists, if_found};
 
 /// Proves that the directory is ours. It is also the `kubectl` of a machine that has none,
 /// because setup-envtest would download upstream's binaries if the directory lacked that name.

@@ -8,12 +8,12 @@ use balsa_store::snapshot_file::restore::{Options, restore_without};
 
 use super::servers::{MEMBER, PEER_URL};
 use crate::backup::archive::Checked;
+use crate::backup::restore::READING_FLAGS;
 use crate::backup::{Destination, IdentityFile};
-use crate::layout::Layout;
-use crate::machine::keyring;
-use crate::machine::shared_config::{self, SharedConfig};
-use crate::part::Part;
-use crate::restore::READING_FLAGS;
+use crate::cluster::machines::keyring;
+use crate::cluster::machines::shared_config::{self, SharedConfig};
+use crate::host::layout::Layout;
+use crate::host::part::Part;
 
 /// Returns the API server's flags for reading the data, without dashes.
 pub async fn restore(file: &str, identity: &IdentityFile, layout: &Layout) -> Result<Vec<String>> {

@@ -5,10 +5,10 @@ use balsa_apiserver::pki;
 use balsa_controllers::{ControllersArgs, ControllersConfig, catalog, run_controllers};
 
 use super::servers::flag_name;
-use crate::layout::Layout;
-use crate::part::Part;
-use crate::up::flags;
-use crate::up::parts::Parts;
+use crate::host::layout::Layout;
+use crate::host::part::Part;
+use crate::machine::up::flags;
+use crate::machine::up::parts::Parts;
 
 pub const VARIABLE: &str = "BALSA_CONTROLLERS";
 
@@ -34,7 +34,7 @@ pub fn config(
     let mut words = client_flags(layout, apiserver_flags);
     words.push(format!("--controllers={}", lists.join(",")));
     // envtest keeps its CA's key to itself.
-    if crate::presence::exists(&layout.pki_dir())? {
+    if crate::host::presence::exists(&layout.pki_dir())? {
         words.extend(
             pki::Part::Controllers.flags(&layout.pki_dir()).map(|(name, file)| format!("--{name}={file}")),
         );

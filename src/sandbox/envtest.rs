@@ -11,9 +11,9 @@ use balsa_controllers::ControllersConfig;
 use tokio_util::sync::CancellationToken;
 
 use super::{assets, controllers, servers};
-use crate::layout::Layout;
-use crate::part::Part;
-use crate::up::parts::Parts;
+use crate::host::layout::Layout;
+use crate::host::part::Part;
+use crate::machine::up::parts::Parts;
 
 const PARENT_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -40,14 +40,14 @@ pub async fn run_apiserver(
     shutdown: CancellationToken,
 ) -> Result<()> {
     let Some(controllers) = requested_controllers(&mut config).context(controllers::VARIABLE)? else {
-        return Ok(run_standalone(config, standalone, crate::systemd::when_ready(), shutdown).await?);
+        return Ok(run_standalone(config, standalone, crate::host::systemd::when_ready(), shutdown).await?);
     };
     let mut parts = Parts::new(Instant::now())?;
     parts.start(Part::Apiserver, |ready, stop| run_standalone(config, standalone, ready, stop));
     let serve = async {
         parts.until_ready(Part::Apiserver).await?;
         controllers::start(controllers, &mut parts).await?;
-        crate::systemd::ready();
+        crate::host::systemd::ready();
         Err(parts.first_failure().await)
     };
     let outcome = shutdown.run_until_cancelled(serve).await.unwrap_or(Ok(()));
@@ -67,7 +67,7 @@ fn requested_controllers(apiserver: &mut Config) -> Result<Option<ControllersCon
     let signer =
         Authority::ensure(&scratch.path().join("crt"), &scratch.path().join("key"), "balsa-controllers")?;
     apiserver.authn.client_ca_pem += &format!("\n{}", signer.certificate_pem());
-    let serving_pem = crate::machine::certificates::read(&apiserver.serving.certificate)?;
+    let serving_pem = crate::cluster::machines::certificates::read(&apiserver.serving.certificate)?;
     servers::write_kubeconfig(&layout, apiserver, &signer, &serving_pem)?;
     let mut config = controllers::config(&[list], &layout, &[])?;
     if let Some(config) = &mut config {

@@ -15,6 +15,7 @@ mod directory;
 pub mod envtest;
 mod nodes;
 mod servers;
+pub mod simulate_nodes;
 
 use std::ffi::OsString;
 use std::io::{IsTerminal, Write};
@@ -26,8 +27,8 @@ use anyhow::{Context, Result};
 use balsa_nodeagent::simulation::Profile;
 
 use crate::backup::IdentityFile;
-use crate::layout::Layout;
-use crate::up::parts::Parts;
+use crate::host::layout::Layout;
+use crate::machine::up::parts::Parts;
 use command::Signals;
 use directory::Directory;
 
@@ -96,7 +97,7 @@ pub async fn run(args: Args) -> Result<ExitCode> {
         print_path(&assets::ensure(dir)?)?;
         return Ok(ExitCode::SUCCESS);
     }
-    crate::logging::init_for_people(&args.log_level);
+    crate::cli::logging::init_for_people(&args.log_level);
     let mut signals = Signals::listen()?;
     let directory = Directory::create(&args.temp_dir)?;
     let layout = Layout { data_dir: directory.path().to_owned() };

@@ -14,10 +14,10 @@ use balsa_schema::error::ApiError;
 use futures::future::BoxFuture;
 
 use super::controllers::client_flags;
-use crate::layout::Layout;
-use crate::part::Part;
-use crate::up::flags;
-use crate::up::parts::Parts;
+use crate::host::layout::Layout;
+use crate::host::part::Part;
+use crate::machine::up::flags;
+use crate::machine::up::parts::Parts;
 
 pub struct MetricsApi;
 

@@ -7,10 +7,10 @@ use anyhow::{Context, Result, ensure};
 use balsa_apiserver::pki::{Authority, Kubeconfig, Usage};
 use tokio::net::TcpSocket;
 
-use crate::layout::Layout;
-use crate::part::Part;
-use crate::up::flags;
-use crate::up::parts::Parts;
+use crate::host::layout::Layout;
+use crate::host::part::Part;
+use crate::machine::up::flags;
+use crate::machine::up::parts::Parts;
 
 pub const MEMBER: &str = "sandbox";
 /// Only a name: the one member has no peers.

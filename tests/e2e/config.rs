@@ -30,7 +30,7 @@ impl Drop for SmallDisk {
 pub fn kubeadms_file_starts_and_acts() -> Result<()> {
     let folder = tempfile::tempdir_in("/tmp")?;
     let (file, manifests) = (folder.path().join("kubeadm.yaml"), folder.path().join("manifests"));
-    let text = include_str!("../../src/up/config/kubeadm-defaults.yaml")
+    let text = include_str!("../../src/machine/up/config/kubeadm-defaults.yaml")
         .replace("evictionPressureTransitionPeriod: 0s", EVICTION)
         .replace("/etc/kubernetes/manifests", &manifests.to_string_lossy())
         .replace("mode: \"\"", "mode: ipvs");

@@ -21,11 +21,13 @@ fn the_code_map_is_current() {
 
 fn table(package: &str, folder: &Path, sources: &[PathBuf]) -> String {
     let source = folder.join("src");
-    let arrows = layers::arrows(imports::of_crate(&source, sources));
     let order = layers::of_package(package).unwrap_or_default();
-    let mut modules: Vec<_> = imports::modules(&source, sources)
-        .filter(|(name, _)| !name.is_empty() && !name.contains(':'))
-        .collect();
+    let arrows = layers::arrows(imports::of_crate(&source, sources), &order);
+    let has_row = |name: &str| {
+        let is_whole = !name.is_empty() && !name.contains(':') && !order.contains(&format!("{name}::"));
+        is_whole || layers::depth(&order, name).is_some()
+    };
+    let mut modules: Vec<_> = imports::modules(&source, sources).filter(|(name, _)| has_row(name)).collect();
     if modules.len() < 2 {
         return String::new();
     }

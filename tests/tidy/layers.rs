@@ -2,6 +2,7 @@
 //!
 //! `layers/PACKAGE.txt` has one layer a line, the highest first. A module may import its own line and those below. The modules of a
 //! line that starts with `independent:` may not import each other. A small crate needs no such file.
+//! A layer may name an inner module, such as `backup::restore`, which then counts apart from its parent.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -17,9 +18,11 @@ type Arrows = BTreeMap<(String, String), Vec<String>>;
 fn imports_inside_each_crate_point_down() {
     let (sources, mut faults, mut layered) = (sources(), Vec::new(), 0);
     for (package, folder) in crates() {
-        let mut arrows = arrows(imports::of_crate(&folder.join("src"), &sources));
+        let layers = of_package(&package);
+        let mut arrows =
+            arrows(imports::of_crate(&folder.join("src"), &sources), layers.as_deref().unwrap_or_default());
         let mut found = Vec::new();
-        if let Some(layers) = of_package(&package) {
+        if let Some(layers) = layers {
             assert!(!arrows.is_empty(), "no imports were found in {package}");
             found = take_upward(&mut arrows, &layers);
             layered += 1;
@@ -38,7 +41,7 @@ fn imports_inside_each_crate_point_down() {
 #[test]
 fn upward_imports_and_cycles_are_found() {
     let pairs = [("a::x", "b::Y"), ("b", "a"), ("b", "c"), ("c", "a"), ("c", "d"), ("a", "e")];
-    let mut arrows = arrows(pairs.map(|(from, to)| (from.to_owned(), to.to_owned())).into());
+    let mut arrows = arrows(pairs.map(|(from, to)| (from.to_owned(), to.to_owned())).into(), "");
     let upward = take_upward(&mut arrows, "a b\nindependent: c d");
     assert_eq!(upward, ["in no layer: a -> e", "upward: c -> a", "sideways: c -> d"]);
     assert_eq!(in_cycles(&arrows), ["in a cycle: a::x -> b::Y", "in a cycle: b -> a"]);
@@ -65,8 +68,11 @@ pub fn reachable<'a>(arrows: &'a Arrows, start: &'a String) -> BTreeSet<&'a Stri
     seen
 }
 
-pub fn arrows(imports: BTreeSet<(String, String)>) -> Arrows {
-    let top = |path: &str| path.split("::").next().unwrap_or_default().to_owned();
+pub fn arrows(imports: BTreeSet<(String, String)>, layers: &str) -> Arrows {
+    let top = |path: &str| {
+        let prefix = |count| path.split("::").take(count).collect::<Vec<_>>().join("::");
+        if depth(layers, &prefix(2)).is_some() { prefix(2) } else { prefix(1) }
+    };
     let mut arrows = Arrows::new();
     for (from, to) in imports.iter().filter(|(from, to)| top(from) != top(to)) {
         arrows.entry((top(from), top(to))).or_default().push(format!("{from} -> {to}"));

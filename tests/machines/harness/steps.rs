@@ -1,4 +1,4 @@
-//! Kills a subcommand at each of its steps. `src/step.rs` is the other half.
+//! Kills a subcommand at each of its steps. `src/host/step.rs` is the other half.
 
 use anyhow::{Result, bail, ensure};
 use balsa_lab::process::expect_success;

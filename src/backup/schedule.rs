@@ -1,0 +1,129 @@
+//! Takes backups on a schedule.
+//!
+//! The destination is the schedule's only memory: a backup is due one period after the newest one there, or at once if
+//! that one is damaged. Restarts therefore neither delay nor repeat a backup, and machines can share a destination.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use jiff::Timestamp;
+
+use crate::backup::Destination;
+use crate::backup::limits::{LONGEST_PAUSE, RETRY};
+use crate::backup::name::Name;
+use crate::backup::receipt::Receipt;
+use crate::backup::take::{read_back, take};
+use crate::cluster::duty::DutyContext;
+use crate::cluster::machines::backup_policy::{Location, Policy, SHORTEST_PERIOD};
+use crate::cluster::machines::folder_watch::FolderWatch;
+use crate::cluster::machines::{State, StoreClient};
+
+pub async fn run(context: DutyContext) -> Result<()> {
+    if !context.settings.state.identity.role.is_control_plane() {
+        if context.settings.args.backup != Policy::default() {
+            tracing::warn!("the --backup flags have no effect: only control planes take backups");
+        }
+        return Ok(());
+    }
+    tokio::join!(report_receipts(&context), keep_schedule(context.clone()));
+    Ok(())
+}
+
+/// Reports each backup of this machine, also those that `balsa backup` takes in another process.
+async fn report_receipts(context: &DutyContext) {
+    let layout = &context.settings.layout;
+    let (mut files, mut reported) = (FolderWatch::new(vec![layout.data_dir.clone()]), None);
+    loop {
+        let last = Receipt::read(layout).map(|receipt| receipt.backup);
+        if last != reported {
+            context.change_report(|report| report.last_backup.clone_from(&last));
+            reported = last;
+        }
+        files.changed().await;
+    }
+}
+
+async fn keep_schedule(mut context: DutyContext) {
+    let Some(period) = context.settings.state.backup.period() else { return };
+    context.change_report(|report| report.backup_period_seconds = Some(period.as_secs()));
+    if context.is_up.wait_for(|is_up| *is_up).await.is_err() {
+        return;
+    }
+    let (mut retry, mut good) = (RETRY.first, None);
+    loop {
+        let pause = match round(&context, period, &mut good).await {
+            Ok(last) => {
+                context.set_problem("backup", None);
+                retry = RETRY.first;
+                // With the jitter, one of the machines that share a destination goes first.
+                period.saturating_sub(age(last)) + period.mul_f64(rand::random_range(0.0..0.01))
+            }
+            Err(error) => {
+                tracing::error!("a scheduled backup failed: {error:#}");
+                context.set_problem(
+                    "backup",
+                    Some(format!("a scheduled backup failed: {error:#}; try it with balsa backup")),
+                );
+                let pause = retry.min(period);
+                retry = RETRY.after(retry);
+                pause
+            }
+        };
+        tokio::time::sleep(pause.clamp(SHORTEST_PERIOD, LONGEST_PAUSE)).await;
+    }
+}
+
+/// Takes a backup if one is due, and returns the time of the last good one. `good` has been checked already.
+async fn round(context: &DutyContext, period: Duration, good: &mut Option<Name>) -> Result<Timestamp> {
+    let layout = &context.settings.layout;
+    let state = State::load(layout)?;
+    let destination = Location::for_writing(&state).destination(layout)?;
+    let recipients = state.backup.recipients.parse()?;
+    // A file from a clock that ran ahead must not suspend the schedule.
+    let counts = |name: &Name| {
+        name.cluster == state.cluster.id
+            && name.time <= Timestamp::now()
+            && (name.is_encrypted || recipients.is_empty())
+    };
+    let newest = destination.backups().await?.into_iter().map(|(name, _)| name).rfind(counts);
+    if newest != *good {
+        *good = None;
+        if let Some(name) = newest {
+            match check(context, &destination, &name).await {
+                Ok(()) => *good = Some(name),
+                Err(error) => tracing::warn!("a new backup is due: {error:#}"),
+            }
+        }
+    }
+    if let Some(name) = good.as_ref().filter(|name| age(name.time) < period) {
+        return Ok(name.time);
+    }
+    // A member without a majority may be stale, and its backups would displace better ones.
+    let (member, _) = StoreClient::new(layout, &state).connect().await?;
+    let (name, backup) = take(layout, member, &destination, recipients, state.backup.content).await?;
+    tracing::info!(location = backup.location, revision = backup.revision, "a backup was taken");
+    *good = Some(name.clone());
+    let files: Vec<String> = destination.list().await?.into_iter().map(|entry| entry.name).collect();
+    for file in state.backup.retention().expired(&files, &name) {
+        destination.delete(&file).await?;
+    }
+    Ok(name.time)
+}
+
+/// An encrypted backup can only be compared with its receipt. That of another machine is checked and reported there.
+async fn check(context: &DutyContext, destination: &Destination, name: &Name) -> Result<()> {
+    let (layout, location) = (&context.settings.layout, format!("{destination}{name}"));
+    if !name.is_encrypted {
+        let backup = read_back(destination, name, None, &layout.data_dir).await?;
+        context.change_report(|report| report.last_backup = Some(backup));
+    } else if let Some(receipt) = Receipt::read(layout).filter(|receipt| receipt.backup.location == location)
+    {
+        let sha256 = destination.digest(&name.to_string(), &layout.data_dir).await?;
+        ensure!(sha256 == receipt.sha256, "{location} has changed since it was checked");
+    }
+    Ok(())
+}
+
+fn age(time: Timestamp) -> Duration {
+    Timestamp::now().duration_since(time).try_into().unwrap_or_default()
+}

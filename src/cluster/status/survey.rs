@@ -1,0 +1,201 @@
+//! Collects the facts with the rights that this machine has. A server that fails is a fact, not an error.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use anyhow::{Result, anyhow, ensure};
+use balsa_apiserver::pki::CertInfo;
+use balsa_client::{Client, ClientConfig, Error, ListOptions};
+use futures::future::{OptionFuture, join_all, select_ok};
+use k8s_openapi::api::core::v1 as core;
+
+use super::facts::{Apiserver, Backup, Certificate, Facts, Machine, Node, Store};
+use super::{local_report, members};
+use crate::cluster::machines::leaves::{ADMIN, Ca, MACHINE};
+use crate::cluster::machines::{Record, Records, State, StoreClient, certificates, shared_config};
+use crate::host::layout::Layout;
+use crate::host::presence;
+use crate::host::process::Process;
+
+/// The patience of verbs that act on the facts: they must not take a slow server for a dead one.
+pub const PATIENCE: Duration = Duration::from_secs(5);
+/// Each apiserver gets this head start over the next one, so that usually only one lists the machines.
+const STAGGER: Duration = Duration::from_millis(300);
+
+pub async fn collect(layout: &Layout, patience: Duration) -> Result<Facts> {
+    let state = &State::load(layout)?;
+    ensure!(
+        presence::exists(&layout.machine_file())?,
+        "this machine has only run an earlier release: run balsa upgrade first"
+    );
+    if state.is_removed {
+        return Err(state.removal());
+    }
+    seed_tls()?;
+    let (role, client) = (state.identity.role, StoreClient::new(layout, state));
+    let (store, apiservers, listed) = tokio::join!(
+        OptionFuture::from(role.is_privileged().then(|| members::collect(&client, patience))),
+        join_all(state.apiservers().into_iter().map(|url| probe(layout, url, patience))),
+        within(patience, list(layout, state)),
+    );
+    let api_error = listed.as_ref().err().map(|error| format!("{error:#}"));
+    let (mut records, nodes) = listed.unwrap_or_default();
+    records.retain(|record| record.identity.name != state.identity.name);
+    records.push(Record {
+        report: local_report::read(layout),
+        ..Record::new(state.identity.clone(), state.place.clone())
+    });
+
+    let mut machines = machines(state, &records, &nodes, &apiservers);
+    machines.entry(state.identity.name.clone()).or_default().certificate = first_to_end(layout, state);
+    let mut store = store.map(|store| Store { is_foreign: state.cluster.has_foreign_store(), ..store });
+    // A member has no name until it has started.
+    for member in
+        store.iter_mut().flat_map(|store| &mut store.members).filter(|member| member.name == member.id)
+    {
+        if let Some(owner) = records.iter().find(|record| member.peer_urls.contains(&record.place.peer_url()))
+        {
+            member.name = owner.identity.name.clone();
+        }
+    }
+    Ok(Facts {
+        time: jiff::Timestamp::now(),
+        seen_from: state.identity.name.clone(),
+        is_running: !matches!(Process::find(layout), Ok(None)),
+        is_spare: state.cluster.is_spare && role.is_control_plane(),
+        unconfirmed_endpoint: state.unconfirmed_endpoint(),
+        apiservers,
+        store,
+        machines: machines.into_values().collect(),
+        is_complete: role.is_control_plane() && api_error.is_none(),
+        api_error,
+    })
+}
+
+/// The first random byte costs a slow processor much time, which must not count against a server.
+fn seed_tls() -> Result<()> {
+    let random = rustls::crypto::aws_lc_rs::default_provider().secure_random;
+    random.fill(&mut [0]).map_err(|_| anyhow!("the system gives no random numbers"))
+}
+
+pub async fn within<T, E: Into<anyhow::Error>>(
+    patience: Duration,
+    call: impl Future<Output = Result<T, E>>,
+) -> Result<T> {
+    let answer = tokio::time::timeout(patience, call).await;
+    answer.map_err(|_| anyhow!("no answer within {patience:?}"))?.map_err(Into::into)
+}
+
+/// Returns a client that asks only the apiserver at `url`.
+pub fn client_at(layout: &Layout, component: &str, url: &str) -> Result<Client> {
+    let config = ClientConfig::from_kubeconfig(&layout.component_kubeconfig(component), "balsa")?;
+    Ok(Client::new(ClientConfig::new(url, config.ca_pem, config.credential, "balsa"))?)
+}
+
+pub async fn probe(layout: &Layout, url: String, patience: Duration) -> Apiserver {
+    let ask = async {
+        match client_at(layout, MACHINE, &url)?.get_path(&["readyz"], &[]).await {
+            // A ready server answers "ok", which is not JSON.
+            Ok(_) | Err(Error::Decode { .. }) => Ok(()),
+            Err(error) if error.code() == Some(500) => Err(anyhow!("a check of /readyz fails")),
+            Err(error) => Err(error.into()),
+        }
+    };
+    let error = within(patience, ask).await.err().map(|error| format!("{error:#}"));
+    Apiserver { url, error }
+}
+
+async fn list(layout: &Layout, state: &State) -> Result<(Vec<Record>, Vec<core::Node>)> {
+    let urls = state.apiservers();
+    ensure!(!urls.is_empty(), "this machine knows no apiserver");
+    let tries = urls.iter().zip(0..).map(|(url, turn)| {
+        Box::pin(async move {
+            tokio::time::sleep(STAGGER * turn).await;
+            list_at(layout, state, url).await
+        })
+    });
+    Ok(select_ok(tries).await?.0)
+}
+
+/// A worker may read only its own Node.
+async fn list_at(layout: &Layout, state: &State, url: &str) -> Result<(Vec<Record>, Vec<core::Node>)> {
+    if state.identity.role.is_control_plane() {
+        let (records, all) = (Records { api: client_at(layout, ADMIN, url)? }, ListOptions::default());
+        let (records, nodes) = tokio::try_join!(records.list(), records.api.list("", &all))?;
+        Ok((records, nodes.items))
+    } else if state.identity.role.has_node() {
+        Ok((Vec::new(), vec![client_at(layout, "kubelet", url)?.get("", &state.identity.name).await?]))
+    } else {
+        Ok(Default::default())
+    }
+}
+
+fn machines(
+    state: &State,
+    records: &[Record],
+    nodes: &[core::Node],
+    apiservers: &[Apiserver],
+) -> BTreeMap<String, Machine> {
+    let mut machines = BTreeMap::new();
+    for record @ Record { identity, place, report, .. } in records {
+        let url = if *identity == state.identity {
+            place.on_loopback().apiserver_url()
+        } else {
+            place.apiserver_url()
+        };
+        let first = report.certificates.leaves.iter().min_by_key(|leaf| leaf.not_after);
+        let machine = Machine {
+            name: identity.name.clone(),
+            role: Some(identity.role),
+            address: Some(place.address),
+            version: report.version.clone(),
+            serves_api: apiservers.iter().any(|server| server.url == url && server.error.is_none()),
+            node: None,
+            certificate: first.map(|leaf| Certificate { name: leaf.name.clone(), not_after: leaf.not_after }),
+            last_backup: report
+                .last_backup
+                .clone()
+                .map(|last| Backup { time: last.time, location: last.location }),
+            upgrade: report.upgrade.clone(),
+            problems: report
+                .problems
+                .values()
+                .cloned()
+                .chain(shared_config::disagreement(record, records))
+                .collect(),
+        };
+        machines.insert(identity.name.clone(), machine);
+    }
+    for node in nodes {
+        let name = node.metadata.name.clone().unwrap_or_default();
+        let mut addresses = node.status.iter().flat_map(|status| status.addresses.iter().flatten());
+        let address = addresses.find_map(|entry| entry.address.parse().ok());
+        machines.entry(name.clone()).or_insert(Machine { name, address, ..Machine::default() }).node =
+            Some(node_facts(node));
+    }
+    machines
+}
+
+pub fn node_facts(node: &core::Node) -> Node {
+    let conditions = node.status.iter().flat_map(|status| status.conditions.iter().flatten());
+    let holding = conditions.filter(|condition| condition.status == "True").map(|condition| &condition.type_);
+    Node {
+        is_ready: holding.clone().any(|name| name == "Ready"),
+        is_cordoned: node.spec.as_ref().is_some_and(|spec| spec.unschedulable == Some(true)),
+        pressures: holding.filter(|name| name.ends_with("Pressure")).cloned().collect(),
+    }
+}
+
+/// Reads the files, because a machine whose certificates have ended may not run.
+fn first_to_end(layout: &Layout, state: &State) -> Option<Certificate> {
+    let leaves = certificates::leaves_of(state).into_iter().map(|leaf| leaf.stem);
+    let read = |stem: &str| {
+        let bundle = CertInfo::read_all(&certificates::read(&layout.certificate(stem)).ok()?);
+        Some(Certificate {
+            name: stem.to_owned(),
+            not_after: bundle.iter().map(|info| info.not_after).max()?,
+        })
+    };
+    let stems = leaves.chain(Ca::of(state.identity.role).iter().map(|ca| ca.stem()));
+    stems.filter_map(read).min_by_key(|certificate| certificate.not_after)
+}

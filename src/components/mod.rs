@@ -1,0 +1,3 @@
+//! Runs one component alone, with the flags of its upstream counterpart.
+
+pub mod store;

@@ -1,0 +1,76 @@
+//! The objects that the ingress controller needs: its rights, and the IngressClass `balsa`.
+
+use anyhow::{Context, Result};
+use balsa_client::shared_codecs::from_value;
+use balsa_client::{Client, ListOptions, ObjectRef, Resource};
+use balsa_ingress::{CONTROLLER, IS_DEFAULT_CLASS, LEASE, LEASE_NAMESPACE};
+use k8s_openapi::api::networking::v1::{Ingress, IngressClass};
+use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, Role, RoleBinding};
+use serde_json::{Value, json};
+
+use crate::cluster::addons::default_ingress::YIELDS;
+use crate::cluster::machines::leaves::INGRESS_IDENTITY;
+use crate::cluster::service::discovery::{apply, binding};
+
+const CLASS: &str = "balsa";
+const GATEWAY: &str = "gateway.networking.k8s.io";
+const READ: &[&str] = &["list", "watch"];
+const WRITE: &[&str] = &["create", "update", "delete"];
+/// Group, resources and verbs.
+const RULES: [(&str, &[&str], &[&str]); 10] = [
+    ("", &["namespaces", "secrets", "services"], READ),
+    ("", &["events"], &["create"]),
+    ("", &["services"], WRITE),
+    ("discovery.k8s.io", &["endpointslices"], READ),
+    ("discovery.k8s.io", &["endpointslices"], WRITE),
+    ("apiextensions.k8s.io", &["customresourcedefinitions"], READ),
+    ("networking.k8s.io", &["ingressclasses", "ingresses"], READ),
+    ("networking.k8s.io", &["ingresses/status"], &["patch"]),
+    (GATEWAY, &["gatewayclasses", "gateways", "grpcroutes", "httproutes", "referencegrants"], READ),
+    (
+        GATEWAY,
+        &["gatewayclasses/status", "gateways/status", "grpcroutes/status", "httproutes/status"],
+        &["patch"],
+    ),
+];
+
+pub async fn ensure(api: &Client) -> Result<()> {
+    let rules = RULES.map(
+        |(group, resources, verbs)| json!({ "apiGroups": [group], "resources": resources, "verbs": verbs }),
+    );
+    let lease = [json!({
+        "apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "resourceNames": [LEASE],
+        "verbs": ["create", "list", "patch", "watch"],
+    })];
+    let (in_cluster, of_lease, class) = tokio::join!(
+        grant::<ClusterRole, ClusterRoleBinding>(api, "", &rules),
+        grant::<Role, RoleBinding>(api, LEASE_NAMESPACE, &lease),
+        create_class(api),
+    );
+    in_cluster.and(of_lease).and(class.context("create the IngressClass"))
+}
+
+async fn grant<R: Resource, B: Resource>(api: &Client, namespace: &str, rules: &[Value]) -> Result<()> {
+    let target = ObjectRef::new(namespace, INGRESS_IDENTITY);
+    apply::<R>(api, target.clone(), json!({ "rules": rules })).await?;
+    apply::<B>(api, target, binding::<R>(INGRESS_IDENTITY, &[INGRESS_IDENTITY.to_owned()])).await
+}
+
+/// Any class or Ingress is a sign of another controller, which keeps the Ingresses that name no class.
+async fn create_class(api: &Client) -> Result<()> {
+    let all = ListOptions::default();
+    let classes = api.list::<IngressClass>("", &all).await?.items;
+    if classes.iter().any(|class| class.metadata.name.as_deref() == Some(CLASS)) {
+        return Ok(());
+    }
+    let is_default = classes.is_empty() && api.list::<Ingress>("", &all).await?.items.is_empty();
+    let class = json!({
+        "metadata": {
+            "name": CLASS,
+            "annotations": { IS_DEFAULT_CLASS: is_default.to_string(), YIELDS: is_default.to_string() },
+        },
+        "spec": { "controller": CONTROLLER },
+    });
+    api.create(&from_value::<IngressClass>(class)?).await?;
+    Ok(())
+}
