@@ -29,7 +29,7 @@ store: base wire
 balsactl: base machinery store wire
 schema: base machinery
 kinds: base cel machinery schema
-apiserver: base faults client machinery cel kinds schema wire
+apiserver: base client machinery cel kinds schema wire
 controller-runtime: base client machinery
 controller-testing: base client machinery controller-runtime wire
 scheduler: base client machinery cel controller-runtime
@@ -39,9 +39,9 @@ ingress: base client machinery
 nodeagent: base client machinery network wire
 history: base machinery
 console: base history machinery
-faults:
+faults: base
 experiments: base chaos-engine client faults history machinery wire workloads
-balsa: experiments faults console history base client machinery wire store balsactl apiserver schema controllers scheduler ingress network nodeagent
+balsa: experiments console history base client machinery wire store balsactl apiserver schema controllers scheduler ingress network nodeagent
 chaos-engine: base
 workloads: base chaos-engine wire
 lab: base chaos-engine client faults wire workloads
@@ -71,6 +71,28 @@ fn arrows_between_crates_go_one_way() {
                 allowed.split(' ').chain(["features"]).any(|name| name == used.trim_start_matches("balsa-"));
             assert!(is_allowed, "{package} must not depend on {used}: see ARCHITECTURE.md");
         }
+    }
+}
+
+/// The binary composes the experiments with the servers. No server knows of them.
+#[test]
+fn no_server_may_import_a_crate_of_chaos_tests() {
+    let in_folders = |folders: &[&str]| -> BTreeSet<String> {
+        let is_inside =
+            |path: &Path| folders.iter().any(|folder| path.starts_with(Path::new(ROOT).join(folder)));
+        crates()
+            .into_iter()
+            .filter(|(_, path)| is_inside(path))
+            .map(|(name, _)| name.replace("balsa-", ""))
+            .collect()
+    };
+    let of_chaos = in_folders(&["chaos-tests"]);
+    let servers = in_folders(&["apiserver", "console", "controllers", "nodeagent", "proto", "store"]);
+    assert!(of_chaos.contains("faults") && servers.contains("apiserver"));
+    for (name, allowed) in
+        ARROWS.lines().filter_map(|row| row.split_once(':')).filter(|row| servers.contains(row.0))
+    {
+        assert!(!allowed.split(' ').any(|used| of_chaos.contains(used)), "{name} may import{allowed}");
     }
 }
 

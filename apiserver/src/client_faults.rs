@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_faults::client::{ClientEffect as Effect, ClientFaults, InForce, Tap};
+use balsa_base::client_faults::{ClientEffect as Effect, ClientFaults, InForce, Tap};
 use balsa_schema::error::{ApiError, GroupResource};
 
 use crate::request::{RequestInfo, User};

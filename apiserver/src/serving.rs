@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::future::Future;
 use std::time::Duration;
 
-use balsa_faults::client::Tap;
+use balsa_base::client_faults::Tap;
 use balsa_wire::archive::Origin;
 use http::HeaderValue;
 use prost::Message;

@@ -5,7 +5,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use balsa_base::flags::kubernetes::ExtraFeature;
+use balsa_base::flags::kubernetes::Gate;
 use balsa_schema::error::{ApiError, StatusDetails};
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
@@ -113,7 +113,7 @@ async fn impersonate(
     info: &RequestInfo,
     audit: Option<&AuditContext>,
 ) -> Result<User, ApiError> {
-    let (user, constraint) = if api.features.has_extra(ExtraFeature::ConstrainedImpersonation) {
+    let (user, constraint) = if api.features.is_on(Gate::ConstrainedImpersonation) {
         let metrics = &api.metrics.impersonation;
         authn::impersonate_for(&api.authorizer, metrics, caller, headers, info).await?
     } else {

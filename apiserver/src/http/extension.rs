@@ -30,7 +30,7 @@ pub trait Extension: Send + Sync {
     }
 
     /// The faults that chaos experiments hold against clients. `None` means that chaos is off.
-    fn client_faults(&self) -> Option<&balsa_faults::client::ClientFaults> {
+    fn client_faults(&self) -> Option<&balsa_base::client_faults::ClientFaults> {
         None
     }
 

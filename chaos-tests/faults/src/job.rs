@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Result;
+pub use balsa_base::client_faults::Evidence;
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
@@ -91,21 +92,6 @@ pub enum Effect {
     FailDns {
         names: Vec<String>,
     },
-}
-
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Evidence {
-    /// Zero means that the fault has struck nothing.
-    pub count: u64,
-    /// Names the unit of `count`, such as "packets dropped".
-    pub unit: String,
-}
-
-impl Evidence {
-    pub fn new(count: u64, unit: &str) -> Self {
-        Self { count, unit: unit.to_owned() }
-    }
 }
 
 /// Reads `20%` as 0.2. Without the sign, 1 could mean all or a hundredth.

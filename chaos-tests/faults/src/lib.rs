@@ -10,7 +10,6 @@
 //! | both | the kernel, except for a pause; the next [`holder::recover`] ends that and removes the idle rules |
 
 mod cgroup;
-pub mod client;
 mod dns;
 mod fill;
 pub mod holder;
@@ -27,4 +26,5 @@ pub mod shape;
 mod suspend;
 pub mod unattended;
 
+pub use balsa_base::client_faults as client;
 pub use job::{Action, Effect, Evidence, Job, Process, SPARED_CLIENT_PORTS, Traffic, percent};

@@ -10,6 +10,7 @@ pub mod blocking;
 pub mod causes;
 pub mod certified_key;
 pub mod client_cert;
+pub mod client_faults;
 pub mod flags;
 pub mod grpc_target;
 pub mod head;

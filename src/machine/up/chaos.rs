@@ -4,9 +4,9 @@ mod machine;
 mod site;
 
 use anyhow::Result;
+use balsa_base::client_faults::ClientFaults;
 use balsa_client::{Client, ClientConfig};
 use balsa_experiments::{controller, executor};
-use balsa_faults::client::ClientFaults;
 use balsa_nodeagent::config::RuntimeChoice;
 use futures::FutureExt;
 

@@ -10,8 +10,6 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-use crate::job::Evidence;
-
 /// They are struck only by name, so that leader election goes on and writes can be counted.
 const BACKGROUND: [&str; 2] = ["leases", "events"];
 
@@ -73,6 +71,21 @@ pub struct Tap {
     namespace: String,
     group: String,
     resource: String,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Evidence {
+    /// Zero means that the fault has struck nothing.
+    pub count: u64,
+    /// Names the unit of `count`, such as "packets dropped".
+    pub unit: String,
+}
+
+impl Evidence {
+    pub fn new(count: u64, unit: &str) -> Self {
+        Self { count, unit: unit.to_owned() }
+    }
 }
 
 impl ClientFaults {
