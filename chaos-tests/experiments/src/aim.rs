@@ -10,7 +10,9 @@ use k8s_openapi::api::core::v1::{Pod, Service};
 
 use rand::seq::SliceRandom;
 
-use crate::api::fault::{Fault, Labels, Targets};
+use crate::api::Targets;
+use crate::api::fault::Fault;
+use crate::api::spec::faults::Labels;
 use crate::api::strike::Task;
 use crate::limits::PODS_PER_FAULT;
 
@@ -58,12 +60,12 @@ impl Field {
         let (targets, mut victims) = (&fault.targets, self.selected(&fault.targets));
         let mut random = fault.random(seed);
         victims.shuffle(&mut random);
-        let of_share = targets.share.map(|share| share.of(victims.len() as u64) as usize);
-        victims.truncate(of_share.or(targets.count.map(usize::from)).unwrap_or(usize::MAX));
+        let of_share = targets.victims.share.map(|share| share.of(victims.len() as u64) as usize);
+        victims.truncate(of_share.or(targets.victims.count.map(usize::from)).unwrap_or(usize::MAX));
         victims.sort_by_key(|pod| &pod.name);
         ensure!(!victims.is_empty(), NONE_FITS);
         let mut what = format!("{} {}", fault.verb, names(&victims));
-        let shots = match (&fault.task, &targets.from) {
+        let shots = match (&fault.task, targets.peer_labels()) {
             (None, _) => Vec::new(),
             (Some(Task::Hold(Action::Network { traffic, effect })), Some(labels)) => {
                 let mut peers = self.labelled(labels);
@@ -73,14 +75,14 @@ impl Field {
                     peers.retain(|peer| !victims.contains(peer));
                 }
                 peers.shuffle(&mut random);
-                peers.truncate(targets.peer_count.map_or(usize::MAX, usize::from));
+                peers.truncate(targets.peers.peer_count.map_or(usize::MAX, usize::from));
                 peers.sort_by_key(|pod| &pod.name);
                 what += &format!(" {} {}", if traffic.incoming { "from" } else { "to" }, names(&peers));
                 self.between([&victims, &peers], traffic, effect)
             }
             (Some(task), _) => victims
                 .iter()
-                .map(|pod| pod.shots(task, &targets.containers))
+                .map(|pod| pod.shots(task, targets.containers.as_deref().unwrap_or_default()))
                 .collect::<Result<Vec<_>>>()?
                 .into_iter()
                 .flatten()
@@ -99,7 +101,7 @@ impl Field {
             faults
                 .iter()
                 .filter(|fault| fault.strikes_pods())
-                .map(|fault| (self.selected(&fault.targets), fault.targets.from.as_ref())),
+                .map(|fault| (self.selected(&fault.targets), fault.targets.peer_labels())),
         );
         let risk = |pod: &&Candidate| {
             let is_peer = at_risk.iter().filter_map(|(_, from)| *from).any(|from| pod.has(from));
@@ -114,10 +116,10 @@ impl Field {
     }
 
     fn selected(&self, targets: &Targets) -> Vec<&Candidate> {
-        let selector = Selector::parse(targets.selector.as_deref().unwrap_or_default());
-        let mut pods = self.labelled(&targets.pods.clone().unwrap_or_default());
+        let selector = Selector::parse(targets.victims.selector.as_deref().unwrap_or_default());
+        let mut pods = self.labelled(&targets.victims.pods.clone().unwrap_or_default());
         pods.retain(|pod| selector.as_ref().is_ok_and(|selector| selector.matches(&pod.labels)));
-        pods.retain(|pod| targets.names.as_ref().is_none_or(|names| names.contains(&pod.name)));
+        pods.retain(|pod| targets.victims.names.as_ref().is_none_or(|names| names.contains(&pod.name)));
         pods
     }
 

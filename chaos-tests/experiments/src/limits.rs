@@ -12,6 +12,8 @@ pub const VIOLATIONS_PER_PROPERTY: usize = 3;
 pub const VIOLATION_CHARS: usize = 2000;
 pub const REMARKS_PER_FAULT: usize = 10;
 pub const REMARK_CHARS: usize = 400;
+/// The length of any text in a spec.
+pub const TEXT_CHARS: usize = 4096;
 /// Each takes a process or a thread.
 pub const STRIKES_PER_NODE: usize = 256;
 pub const RUNS_PER_NAMESPACE: usize = 16;

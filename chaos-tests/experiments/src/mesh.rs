@@ -279,7 +279,7 @@ mod tests {
                 1,
             ) {
                 Ok(Translated { experiment, .. }) => {
-                    Spec::parse(&experiment["spec"]).unwrap();
+                    Spec::parse(&serde_json::from_value(experiment["spec"].clone()).unwrap()).unwrap();
                     assert_eq!(
                         experiment["spec"]["faults"],
                         serde_saphyr::from_str::<Value>(case[1]).unwrap()

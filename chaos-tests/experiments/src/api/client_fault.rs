@@ -1,35 +1,16 @@
 //! The fault `api`, which strikes one client of the API.
 
-use std::num::NonZeroU64;
-
 use anyhow::{Result, ensure};
-use balsa_faults::client::{ClientEffect, ClientFault};
-use serde::Deserialize;
-use serde_json::Value;
+use balsa_base::client_faults::{ClientEffect, ClientFault};
 
-use super::units::Span;
+use super::spec::faults::ApiFault;
 use crate::limits::LATENCY;
 
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct ApiFault {
-    pub service_account: Option<String>,
-    in_namespace: Option<String>,
-    user: Option<String>,
-    effect: ClientEffect,
-    #[serde(default)]
-    resources: Vec<String>,
-    nth: Option<NonZeroU64>,
-    times: Option<NonZeroU64>,
-    latency: Option<Span>,
-}
-
 impl ApiFault {
-    pub fn parse(body: &Value) -> Result<Self> {
-        let fault = Self::deserialize(body)?;
-        let Self { effect, user, latency, nth, times, .. } = &fault;
+    pub fn check(&self) -> Result<()> {
+        let Self { effect, user, latency, nth, times, .. } = self;
         ensure!(
-            fault.service_account.is_some() != user.is_some(),
+            self.service_account.is_some() != user.is_some(),
             "give either `serviceAccount`, a name in this namespace, or `user`"
         );
         ensure!(
@@ -45,7 +26,7 @@ impl ApiFault {
             "a request can be delayed by {LATENCY:?} at most"
         );
         ensure!(
-            body.get("pods").or(body.get("names")).is_some() == fault.kills(),
+            (self.pods.is_some() || self.names.is_some()) == self.kills(),
             "`pods` or `names` and the effect `kill` go together"
         );
         ensure!(
@@ -53,12 +34,12 @@ impl ApiFault {
                 || nth.or(*times).is_none(),
             "this effect holds all watches: leave out `nth` and `times`"
         );
-        ensure!(!fault.kills() || times.is_none(), "`kill` happens once: leave out `times`");
+        ensure!(!self.kills() || times.is_none(), "`kill` happens once: leave out `times`");
         ensure!(
             *effect != ClientEffect::StaleCache || (nth.is_some() && times.is_none()),
             "`staleCache` follows one write: give `nth`, and leave out `times`"
         );
-        Ok(fault)
+        Ok(())
     }
 
     pub fn kills(&self) -> bool {

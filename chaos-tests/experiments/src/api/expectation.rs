@@ -7,9 +7,10 @@ use balsa_machinery::chaos::workload;
 use http::Uri;
 use http::uri::Authority;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
-use super::fault::{Labels, only_field};
+use super::spec::expect::{Check, Limits, Probing};
+use super::spec::faults::Labels;
+use super::spec::one_of::OneOf;
 use super::units::{Share, Span};
 use crate::limits::{COMMAND_INTERVAL, PROBE_TIMES, PROBES_IN_FLIGHT};
 
@@ -37,36 +38,77 @@ pub enum Probe {
     Prometheus { url: String, query: String },
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
 pub enum State {
     Condition { resource: String, name: String, r#type: String, status: Option<String> },
     Recovers { workload: String, within: Span },
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
 pub struct Terms {
-    #[serde(default)]
     pub from: Labels,
     pub container: Option<String>,
-    #[serde(default = "second")]
     pub every: Span,
-    #[serde(default = "second")]
     pub timeout: Span,
     pub succeeds: Option<Share>,
     pub longest_gap: Option<Span>,
 }
 
-fn second() -> Span {
-    Span(Duration::from_secs(1))
-}
-
 impl Expectation {
-    pub fn parse(entry: &Value) -> Result<Self> {
-        let (kind, body) = only_field(entry)?;
-        let mut terms = Terms::deserialize(body)?;
-        let (every, timeout) = (terms.every.0, terms.timeout.0);
+    pub fn parse(entry: &OneOf<Check>) -> Result<Self> {
+        let expectation = Self::of(entry.value.clone())?;
+        expectation.check()?;
+        Ok(expectation)
+    }
+
+    fn of(check: Check) -> Result<Self> {
+        let probe = |probe, probing, limits| Self::new(Subject::Probe(probe), probing, limits);
+        let state = |state, limits| Self::new(Subject::State(state), Probing::default(), limits);
+        Ok(match check {
+            Check::Http { url, status, contains, probing, limits } => {
+                probe(Probe::Http { url, status, contains }, probing, limits)
+            }
+            Check::Tcp { address, probing, limits } => probe(Probe::Tcp { address }, probing, limits),
+            Check::Dns { name, probing, limits } => probe(Probe::Dns { name }, probing, limits),
+            Check::Prometheus { url, query, probing, limits } => {
+                probe(Probe::Prometheus { url, query }, probing, limits)
+            }
+            Check::Command { run, container, probing, limits } => {
+                ensure!(
+                    !run.is_empty() && probing.from.is_some(),
+                    "give `run`, and the labels of its pod in `from`"
+                );
+                let mut expectation = probe(Probe::Command { run }, probing, limits);
+                expectation.terms.container = container;
+                expectation
+            }
+            Check::Condition { resource, name, r#type, status, limits } => {
+                state(State::Condition { resource, name, r#type, status }, limits)
+            }
+            Check::Recovers { workload, within } => {
+                state(State::Recovers { workload, within }, Limits::default())
+            }
+            Check::StoreConsistency(store) | Check::StoreConsistencyWithDash(store) => {
+                // Elections interrupt writes, so their gaps count only if the author sets a limit.
+                let limits = Limits { succeeds: Some(Share(0.0)), longest_gap: store.longest_gap };
+                Self::new(Subject::Store, Probing::default(), limits)
+            }
+        })
+    }
+
+    fn new(subject: Subject, probing: Probing, limits: Limits) -> Self {
+        let second = Span(Duration::from_secs(1));
+        let terms = Terms {
+            from: probing.from.unwrap_or_default(),
+            container: None,
+            every: probing.every.unwrap_or(second),
+            timeout: probing.timeout.unwrap_or(second),
+            succeeds: limits.succeeds,
+            longest_gap: limits.longest_gap,
+        };
+        Self { subject, terms }
+    }
+
+    fn check(&self) -> Result<()> {
+        let Terms { every: Span(every), timeout: Span(timeout), .. } = self.terms;
         ensure!(
             PROBE_TIMES.contains(&every) && PROBE_TIMES.contains(&timeout),
             "`every` and `timeout` must be from {:?} to {:?}",
@@ -77,21 +119,10 @@ impl Expectation {
             timeout <= every * PROBES_IN_FLIGHT,
             "`timeout` can be {PROBES_IN_FLIGHT} times `every` at most"
         );
-        let subject = match kind {
-            "condition" | "recovers" => Subject::State(State::deserialize(entry)?),
-            "storeConsistency" | "store-consistency" => Subject::Store,
-            _ => Subject::Probe(Probe::deserialize(entry)?),
-        };
-        // Elections interrupt writes, so their gaps count only if the author sets a limit.
-        terms.succeeds = terms.succeeds.or(matches!(subject, Subject::Store).then_some(Share(0.0)));
-        match &subject {
+        match &self.subject {
             Subject::Probe(Probe::Http { url, .. } | Probe::Prometheus { url, .. }) => drop(parse_url(url)?),
             Subject::Probe(Probe::Tcp { address }) => drop(parse_address(address)?),
-            Subject::Probe(Probe::Command { run }) => {
-                ensure!(
-                    !run.is_empty() && body.get("from").is_some(),
-                    "give `run`, and the labels of its pod in `from`"
-                );
+            Subject::Probe(Probe::Command { .. }) => {
                 ensure!(every >= COMMAND_INTERVAL, "a command can run every {COMMAND_INTERVAL:?} at most");
             }
             Subject::State(State::Recovers { workload: written, .. }) => {
@@ -101,7 +132,7 @@ impl Expectation {
             }
             Subject::Store | Subject::Probe(Probe::Dns { .. }) | Subject::State(State::Condition { .. }) => {}
         }
-        Ok(Self { subject, terms })
+        Ok(())
     }
 
     /// Its type, and what it looks at.

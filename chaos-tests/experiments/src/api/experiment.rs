@@ -8,13 +8,13 @@ use balsa_chaos_engine::history::series::Series;
 use balsa_faults::Evidence;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
-use super::Experiment;
+use super::decoded::Decoded;
 use super::expectation::{Expectation, State, Subject};
 use super::fault::Fault;
+use super::spec::{ExperimentSpec, RunSpec};
 use super::strike::Finding;
-use super::units::Span;
+use super::{Experiment, HasStatus};
 use crate::limits::{PATIENCE, RECOVERY, STORE_CHECK};
 
 const SETTLE: Duration = Duration::from_secs(5);
@@ -25,6 +25,7 @@ pub const DRY_RUN: &str = "it was a dry run";
 /// Two voters of the store whose link is struck, or twice the same one if it is stopped.
 pub type Cut = (String, String);
 
+/// A [`RunSpec`] that has passed its checks, with its defaults filled in.
 #[derive(Default)]
 pub struct Spec {
     pub faults: Vec<Fault>,
@@ -102,13 +103,13 @@ pub struct Observed {
 }
 
 impl Spec {
-    pub fn parse(spec: &Value) -> Result<Self> {
-        let span = |value| Option::<Span>::deserialize(value).map(|span| span.map(|span| span.0));
+    pub fn parse(spec: &RunSpec) -> Result<Self> {
+        let settle = spec.settle.as_ref().map(Decoded::get).transpose().context("settle")?;
         let parsed = Self {
-            faults: each(spec, "faults", Fault::parse)?,
-            expect: each(spec, "expect", Expectation::parse)?,
-            abort_gap: span(&spec["abortWhen"]["longestGap"]).context("abortWhen")?,
-            settle: span(&spec["settle"]).context("settle")?.unwrap_or(SETTLE),
+            faults: each(spec.faults.as_deref(), "faults", Fault::parse)?,
+            expect: each(spec.expect.as_deref(), "expect", Expectation::parse)?,
+            abort_gap: spec.abort_when.get().context("abortWhen")?.longest_gap.map(|gap| gap.0),
+            settle: settle.map_or(SETTLE, |span| span.0),
         };
         ensure!(!parsed.faults.is_empty(), "give at least one entry in `faults`");
         let has_gaps = parsed.expect.iter().any(|one| one.recovers_within().is_none());
@@ -155,9 +156,15 @@ impl Spec {
     }
 }
 
-fn each<T>(spec: &Value, field: &str, parse: fn(&Value) -> Result<T>) -> Result<Vec<T>> {
-    let entries = spec[field].as_array().into_iter().flatten().enumerate();
-    entries.map(|(index, entry)| parse(entry).with_context(|| format!("{field}[{index}]"))).collect()
+fn each<E, T>(entries: Option<&[Decoded<E>]>, field: &str, parse: fn(&E) -> Result<T>) -> Result<Vec<T>> {
+    let entries = entries.unwrap_or_default().iter().enumerate();
+    entries
+        .map(|(index, entry)| entry.get().and_then(parse).with_context(|| format!("{field}[{index}]")))
+        .collect()
+}
+
+impl HasStatus for ExperimentSpec {
+    type Status = Status;
 }
 
 impl Status {
@@ -167,18 +174,31 @@ impl Status {
     }
 }
 
-impl Experiment {
+impl<const OF_CLUSTER: bool> Experiment<OF_CLUSTER> {
+    pub fn is_finished(&self) -> bool {
+        self.status().is_some_and(|status| status.phase == Phase::Finished)
+    }
+
+    pub fn is_stopped(&self) -> bool {
+        self.is_deleting() || self.spec.ok().is_some_and(|spec| spec.stop == Some(true))
+    }
+
+    /// Unlike [`Self::read_spec`], this does not check that the spec fits the kind.
+    pub fn parse_spec(&self) -> Result<Spec> {
+        Spec::parse(&self.spec.get()?.run)
+    }
+
     /// The namespace of its pods, service accounts and objects. A ClusterExperiment may have none.
     pub fn scope(&self) -> &str {
         if self.is_of_cluster() {
-            self.spec["namespace"].as_str().unwrap_or_default()
+            self.spec.ok().and_then(|spec| spec.run.namespace.as_deref()).unwrap_or_default()
         } else {
             self.namespace()
         }
     }
 
     pub fn read_spec(&self) -> Result<Spec> {
-        let spec = Spec::parse(&self.spec)?;
+        let spec = self.parse_spec()?;
         ensure!(
             self.is_of_cluster() || !spec.needs_machines(),
             "machines and the store need `kind: ClusterExperiment`"

@@ -1,26 +1,20 @@
 //! One entry of `spec.faults`.
 
-use std::collections::BTreeMap;
-use std::num::{NonZeroU32, NonZeroUsize};
-use std::path::PathBuf;
+use std::num::NonZeroU32;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use balsa_faults::shape::Shape;
 use balsa_faults::{Action, Effect, Traffic};
-use balsa_machinery::selector::Selector;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
-use serde::Deserialize;
-use serde_json::Value;
 
-use super::client_fault::ApiFault;
 use super::machine_fault::{Harm, MachineFault};
+use super::spec::faults::{ApiFault, FaultEntry, LinkShape, Peers, Verb};
+use super::spec::one_of::OneOf;
 use super::strike::Task;
-use super::units::{Bytes, BytesPerSecond, Range, Share, Span};
+use super::targets::Targets;
 use crate::limits;
-
-pub type Labels = BTreeMap<String, String>;
 
 pub struct Fault {
     pub verb: String,
@@ -34,50 +28,6 @@ pub struct Fault {
     /// With the effect `kill`, the task follows once this has struck.
     pub api: Option<ApiFault>,
     pub machines: Option<MachineFault>,
-}
-
-#[derive(Deserialize)]
-pub struct Targets {
-    pub pods: Option<Labels>,
-    pub selector: Option<String>,
-    pub names: Option<Vec<String>>,
-    pub count: Option<NonZeroUsize>,
-    pub share: Option<Share>,
-    #[serde(default)]
-    pub containers: Vec<String>,
-    /// The pods at the other end of a network fault.
-    #[serde(alias = "to")]
-    pub from: Option<Labels>,
-    #[serde(rename = "peerCount")]
-    pub peer_count: Option<NonZeroUsize>,
-}
-
-/// The fields of all verbs. The schema says which verb has which.
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct Fields {
-    addresses: Option<Vec<Range>>,
-    shape: Option<Shape>,
-    packets: Option<Share>,
-    latency: Option<Span>,
-    jitter: Span,
-    rate: Option<BytesPerSecond>,
-    domains: Vec<String>,
-    workers: Option<NonZeroU32>,
-    load: Option<Share>,
-    size: Option<Bytes>,
-    path: Option<PathBuf>,
-    grace_period: Span,
-}
-
-/// Returns the entry's one field besides `at` and `for`.
-pub fn only_field(entry: &Value) -> Result<(&str, &Value)> {
-    let fields =
-        entry.as_object().into_iter().flatten().filter(|(name, _)| !matches!(name.as_str(), "at" | "for"));
-    match Vec::from_iter(fields)[..] {
-        [(name, value)] => Ok((name, value)),
-        _ => bail!("give exactly one type: see kubectl explain experiment.spec --recursive"),
-    }
 }
 
 impl Fault {
@@ -98,121 +48,113 @@ impl Fault {
         StdRng::seed_from_u64((self.at.as_millis() as u64) << 32 | u64::from(seed))
     }
 
-    pub fn parse(entry: &Value) -> Result<Self> {
-        let (verb, body) = only_field(entry)?;
-        let span = |name| Option::<Span>::deserialize(&entry[name]).map(|span| span.unwrap_or_default().0);
-        let (at, length, targets, fields) =
-            (span("at")?, span("for")?, Targets::deserialize(body)?, Fields::deserialize(body)?);
-        if matches!(verb, "kill" | "delete" | "moveLeader") {
-            ensure!(length.is_zero(), "{verb} happens once: leave out `for`");
+    pub fn parse(entry: &FaultEntry) -> Result<Self> {
+        let OneOf { name, value: verb } = &entry.verb;
+        let length = entry.r#for.unwrap_or_default().0;
+        if matches!(verb, Verb::Kill { .. } | Verb::Delete { .. } | Verb::MoveLeader(_)) {
+            ensure!(length.is_zero(), "{name} happens once: leave out `for`");
         } else {
-            ensure!(!length.is_zero(), "{verb} needs a duration, such as `for: 30s`");
+            ensure!(!length.is_zero(), "{name} needs a duration, such as `for: 30s`");
         }
-        if MachineFault::is_meant(verb, body) {
+        let mut fault = Self {
+            verb: name.clone(),
+            at: entry.at.unwrap_or_default().0,
+            length,
+            targets: Targets::of(verb),
+            task: task(verb)?,
+            grace: Duration::ZERO,
+            api: None,
+            machines: None,
+        };
+        if MachineFault::is_meant(verb) {
             ensure!(
                 length <= limits::MACHINE_FAULT,
                 "a fault of machines lasts {:?} at most",
                 limits::MACHINE_FAULT
             );
-            let machines = Some(MachineFault::parse(verb, body, fields.effect(verb)?)?);
-            return Ok(Self {
-                verb: verb.to_owned(),
-                at,
-                length,
-                targets,
-                task: None,
-                grace: Duration::ZERO,
-                api: None,
-                machines,
-            });
+            fault.targets.check_empty()?;
+            fault.machines = Some(MachineFault::parse(&entry.verb, fault.task.take())?);
+        } else if let Verb::Api(api) = verb {
+            api.check()?;
+            if api.kills() {
+                fault.verb = "kill".to_owned();
+            }
+            fault.api = Some(api.clone());
+        } else {
+            check_pod_shape(verb)?;
+            fault.targets.check()?;
         }
-        ensure!(
-            matches!(body["shape"].as_str(), None | Some("full" | "one_way" | "deaf")),
-            "that shape is for machines"
-        );
-        let api = (verb == "api").then(|| ApiFault::parse(body)).transpose()?;
-        ensure!(
-            api.is_some() || targets.pods.is_some() || targets.selector.is_some() || targets.names.is_some(),
-            "give `pods`, `selector` or `names`; `pods: {{}}` means all"
-        );
-        ensure!(targets.count.is_none() || targets.share.is_none(), "give either `count` or `share`");
-        ensure!(targets.peer_count.is_none() || targets.from.is_some(), "`peerCount` needs `from` or `to`");
-        Selector::parse(targets.selector.as_deref().unwrap_or_default())?;
-        let task = match verb {
-            "delete" => None,
-            "api" => api.as_ref().filter(|api| api.kills()).map(|_| Task::Kill {}),
-            "kill" => Some(Task::Kill {}),
-            _ => Some(Task::Hold(fields.action(verb)?)),
-        };
-
-        let verb = if task == Some(Task::Kill {}) { "kill" } else { verb };
-        Ok(Self {
-            verb: verb.to_owned(),
-            at,
-            length,
-            targets,
-            task,
-            grace: fields.grace_period.0,
-            api,
-            machines: None,
-        })
+        if let Verb::Delete { grace_period: Some(grace), .. } = verb {
+            fault.grace = grace.0;
+        }
+        Ok(fault)
     }
 }
 
-impl Fields {
-    fn effect(&self, verb: &str) -> Result<Option<Effect>> {
-        let action = matches!(verb, "partition" | "loss" | "delay").then(|| self.action(verb)).transpose()?;
-        Ok(if let Some(Action::Network { effect, .. }) = action { Some(effect) } else { None })
-    }
+fn check_pod_shape(verb: &Verb) -> Result<()> {
+    let shape = if let Verb::Bandwidth { shape, .. } = verb {
+        *shape
+    } else {
+        verb.links().and_then(|links| links.shape)
+    };
+    let fits = |given: LinkShape| {
+        given.closed_port.is_none() && matches!(given.shape, Shape::Full | Shape::OneWay | Shape::Deaf)
+    };
+    ensure!(shape.is_none_or(fits), "that shape is for machines");
+    Ok(())
+}
 
-    fn action(&self, verb: &str) -> Result<Action> {
-        let network = |usual, effect| {
-            let (shape, peers) = (
-                self.shape.unwrap_or(usual),
-                self.addresses.as_ref().map(|all| all.iter().map(|range| range.0).collect()),
+/// Returns the work of a node for each selected pod.
+fn task(verb: &Verb) -> Result<Option<Task>> {
+    let shape_or = |usual, given: &Option<LinkShape>| given.map_or(usual, |given| given.shape);
+    let action = match verb {
+        Verb::Delete { .. } | Verb::MoveLeader(_) | Verb::Silence(_) => return Ok(None),
+        Verb::Api(api) => return Ok(api.kills().then_some(Task::Kill {})),
+        Verb::Kill { .. } => return Ok(Some(Task::Kill {})),
+        Verb::Pause { .. } => Action::Pause {},
+        Verb::Partition { peers, links, .. } => {
+            network(shape_or(Shape::Full, &links.shape), peers, Effect::Drop { share: 1.0 })
+        }
+        Verb::Loss { peers, links, packets, .. } => {
+            let share = packets.context("give `packets`, such as 20%")?.0;
+            network(shape_or(Shape::OneWay, &links.shape), peers, Effect::Drop { share })
+        }
+        Verb::Delay { peers, links, latency, jitter, .. } => {
+            let latency = latency.context("give `latency`, such as 200ms")?.0;
+            let jitter = jitter.unwrap_or_default().0;
+            ensure!(
+                latency + jitter <= limits::LATENCY,
+                "a packet can be delayed by {:?} at most",
+                limits::LATENCY
             );
-            Action::Network {
-                traffic: Traffic {
-                    incoming: shape != Shape::OneWay,
-                    outgoing: shape != Shape::Deaf,
-                    peers,
-                    ..Traffic::default()
-                },
-                effect,
-            }
-        };
-        let workers = self.workers.map_or(1, NonZeroU32::get);
-        ensure!(workers <= limits::CPU_WORKERS, "give at most {} workers", limits::CPU_WORKERS);
-        ensure!(
-            self.latency.unwrap_or_default().0 + self.jitter.0 <= limits::LATENCY,
-            "a packet can be delayed by {:?} at most",
-            limits::LATENCY
-        );
-        Ok(match verb {
-            "pause" => Action::Pause {},
-            "partition" => network(Shape::Full, Effect::Drop { share: 1.0 }),
-            "loss" => network(
-                Shape::OneWay,
-                Effect::Drop { share: self.packets.context("give `packets`, such as 20%")?.0 },
-            ),
-            "delay" => network(
-                Shape::OneWay,
-                Effect::Delay {
-                    latency: self.latency.context("give `latency`, such as 200ms")?.0,
-                    jitter: self.jitter.0,
-                },
-            ),
-            "bandwidth" => network(
-                Shape::OneWay,
-                Effect::Limit { bytes_per_second: self.rate.context("give `rate`, such as 1Mbit/s")?.0 },
-            ),
-            "dnsFailure" => network(Shape::Deaf, Effect::FailDns { names: self.domains.clone() }),
-            "cpu" => Action::Cpu { workers, load: self.load.map_or(1.0, |load| load.0) },
-            "memory" => Action::Memory { bytes: self.size.context("give `size`, such as 256Mi")?.0 },
-            "fullVolume" => Action::Fill {
-                path: self.path.clone().context("give `path`, at which the volume is mounted")?,
-            },
-            _ => bail!("there is no fault {verb:?}: see kubectl explain experiment.spec.faults"),
-        })
-    }
+            network(shape_or(Shape::OneWay, &links.shape), peers, Effect::Delay { latency, jitter })
+        }
+        Verb::Bandwidth { peers, shape, rate, .. } => {
+            let bytes_per_second = rate.context("give `rate`, such as 1Mbit/s")?.0;
+            network(shape_or(Shape::OneWay, shape), peers, Effect::Limit { bytes_per_second })
+        }
+        Verb::DnsFailure { domains, .. } => {
+            network(Shape::Deaf, &Peers::default(), Effect::FailDns { names: domains.clone() })
+        }
+        Verb::Cpu { workers, load, .. } => {
+            let workers = workers.map_or(1, NonZeroU32::get);
+            ensure!(workers <= limits::CPU_WORKERS, "give at most {} workers", limits::CPU_WORKERS);
+            Action::Cpu { workers, load: load.map_or(1.0, |load| load.0) }
+        }
+        Verb::Memory { size, .. } => Action::Memory { bytes: size.context("give `size`, such as 256Mi")?.0 },
+        Verb::FullVolume { path, .. } => Action::Fill {
+            path: path.as_ref().context("give `path`, at which the volume is mounted")?.into(),
+        },
+    };
+    Ok(Some(Task::Hold(action)))
+}
+
+fn network(shape: Shape, peers: &Peers, effect: Effect) -> Action {
+    let traffic = Traffic {
+        incoming: shape != Shape::OneWay,
+        outgoing: shape != Shape::Deaf,
+        peers: peers.addresses.as_ref().map(|all| all.iter().map(|range| range.0).collect()),
+        ..Traffic::default()
+    };
+    Action::Network { traffic, effect }
 }

@@ -1,16 +1,15 @@
 //! The faults of machines and components. They have a `target`, as in the lab's scenarios.
 
 use anyhow::{Result, ensure};
-use balsa_faults::Effect;
-use balsa_faults::shape::{ClosedPort, Shape, partition_effect};
-use serde::Deserialize;
-use serde_json::Value;
+use balsa_faults::shape::{Shape, partition_effect};
+use balsa_faults::{Action, Effect};
+
+use super::spec::faults::Verb;
+use super::spec::one_of::OneOf;
+use super::strike::Task;
 
 const COMPONENTS: [&str; 8] =
     ["store", "apiserver", "controllers", "cloud-controllers", "scheduler", "ingress", "nodeagent", "keeper"];
-const OF_PODS: [&str; 10] =
-    ["pods", "selector", "names", "count", "share", "containers", "from", "to", "peerCount", "addresses"];
-const OF_MACHINES: [&str; 4] = ["target", "peers", "allowQuorumLoss", "allowNoRestart"];
 
 pub struct MachineFault {
     pub harm: Harm,
@@ -41,41 +40,52 @@ pub struct Term {
 }
 
 impl MachineFault {
-    pub fn is_meant(verb: &str, body: &Value) -> bool {
-        matches!(verb, "moveLeader" | "silence") || OF_MACHINES.iter().any(|field| body.get(field).is_some())
+    pub fn is_meant(verb: &Verb) -> bool {
+        matches!(verb, Verb::MoveLeader(_) | Verb::Silence(_) | Verb::Kill { allow_no_restart: Some(_), .. })
+            || verb
+                .machines()
+                .is_some_and(|given| given.chosen.target.is_some() || given.allow_quorum_loss.is_some())
+            || verb.links().is_some_and(|links| links.peers.is_some())
     }
 
-    /// `effect` is that of a network fault.
-    pub fn parse(verb: &str, body: &Value, effect: Option<Effect>) -> Result<Self> {
-        for field in OF_PODS {
-            ensure!(body.get(field).is_none(), "`{field}` is for pods: machines take `target` and `peers`");
-        }
-        let harm = match (verb, effect) {
-            (_, Some(effect)) => Harm::Network(Links::parse(verb, &body["shape"], effect)?),
-            ("kill", _) => Harm::Kill { allows_no_restart: body["allowNoRestart"] == true },
-            ("moveLeader", _) => Harm::MoveLeader,
-            ("silence", _) => Harm::Silence,
-            _ => Harm::Pause,
+    /// `task` is the one that the verb would have in a pod.
+    pub fn parse(OneOf { name, value: verb }: &OneOf<Verb>, task: Option<Task>) -> Result<Self> {
+        let named = verb.machines().and_then(|machines| machines.chosen.target.as_deref());
+        let (harm, target) = match (verb, task) {
+            (_, Some(Task::Hold(Action::Network { effect, .. }))) => {
+                (Harm::Network(Links::parse(verb, effect)?), named)
+            }
+            (Verb::Kill { allow_no_restart, .. }, _) => {
+                (Harm::Kill { allows_no_restart: *allow_no_restart == Some(true) }, named)
+            }
+            (Verb::MoveLeader(chosen), _) => {
+                (Harm::MoveLeader, chosen.target.as_deref().or(Some("follower")))
+            }
+            (Verb::Silence(chosen), _) => (Harm::Silence, chosen.target.as_deref()),
+            _ => (Harm::Pause, named),
         };
-        let usual = if matches!(harm, Harm::MoveLeader) { "follower" } else { "" };
-        let target = terms(body["target"].as_str().unwrap_or(usual))?;
-        let peers = body["peers"].as_str().map(terms).transpose()?;
+        let target = terms(target.unwrap_or_default())?;
+        let peers = verb.links().and_then(|links| links.peers.as_deref()).map(terms).transpose()?;
         ensure!(
             matches!(harm, Harm::Kill { .. } | Harm::Pause)
                 || target.iter().chain(peers.iter().flatten()).all(|term| term.component.is_none()),
-            "{verb} strikes whole machines: leave out the component"
+            "{name} strikes whole machines: leave out the component"
         );
-        Ok(Self { harm, target, peers, allows_quorum_loss: body["allowQuorumLoss"] == true })
+        let allows_quorum_loss =
+            verb.machines().is_some_and(|machines| machines.allow_quorum_loss == Some(true));
+        Ok(Self { harm, target, peers, allows_quorum_loss })
     }
 }
 
 impl Links {
-    fn parse(verb: &str, shape: &Value, effect: Effect) -> Result<Self> {
-        let (is_partition, port) = (verb == "partition", shape.as_str().and_then(ClosedPort::of_shape));
-        ensure!(is_partition || port.is_none(), "the shape {shape} is only for a partition");
+    fn parse(verb: &Verb, effect: Effect) -> Result<Self> {
+        let is_partition = matches!(verb, Verb::Partition { .. });
+        let given = verb.links().and_then(|links| links.shape);
+        let port = given.and_then(|given| given.closed_port);
+        ensure!(is_partition || port.is_none(), "a shape that closes a port is only for a partition");
         let (usual, effect) =
             if is_partition { (Shape::Full, partition_effect(port)) } else { (Shape::OneWay, effect) };
-        Ok(Self { shape: Option::deserialize(shape)?.unwrap_or(usual), is_peer_port: port.is_some(), effect })
+        Ok(Self { shape: given.map_or(usual, |given| given.shape), is_peer_port: port.is_some(), effect })
     }
 }
 

@@ -3,18 +3,61 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use anyhow::Result;
+use balsa_base::client_faults::ClientFault;
 use balsa_chaos_engine::history::series::Series;
 use balsa_chaos_engine::properties::Check;
-use balsa_faults::client::ClientFault;
 use balsa_faults::{Action, Evidence, Process};
+use schemars_derive::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::decoded::Decoded;
 use super::expectation::Probe;
+use super::{HasStatus, Strike};
 use crate::limits::{VIOLATION_CHARS, VIOLATIONS_PER_PROPERTY};
+
+/// One fault or probe in one pod, machine or API server. Only the chaos controller writes it.
+#[derive(Deserialize, JsonSchema)]
+#[schemars(extend("x-kubernetes-preserve-unknown-fields" = true))]
+#[schemars(extend("properties" = { "nodeName": { "type": "string", "description": "The pod's node." } }))]
+pub struct StrikeSpec {
+    /// A Strike with a task of a newer release can still be stopped.
+    #[serde(flatten)]
+    #[schemars(skip)]
+    pub order: Order<Decoded<Task>>,
+    #[serde(default)]
+    #[schemars(skip)]
+    stop: bool,
+}
+
+impl HasStatus for StrikeSpec {
+    type Status = Report;
+}
+
+impl Strike {
+    pub fn order(&self) -> Result<Order> {
+        let Order { experiment, entry, node_name, pod, pod_uid, containers, length, task } =
+            self.spec.get()?.order.clone();
+        Ok(Order {
+            experiment,
+            entry,
+            node_name,
+            pod,
+            pod_uid,
+            containers,
+            length,
+            task: task.get()?.clone(),
+        })
+    }
+
+    pub fn is_stopped(&self) -> bool {
+        self.is_deleting() || self.spec.ok().is_some_and(|spec| spec.stop)
+    }
+}
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Order {
+pub struct Order<T = Task> {
     /// The experiment's uid. An owner reference could be removed.
     pub experiment: String,
     pub entry: Entry,
@@ -23,7 +66,7 @@ pub struct Order {
     pub pod_uid: String,
     pub containers: Vec<String>,
     pub length: Duration,
-    pub task: Task,
+    pub task: T,
 }
 
 /// Stands in for the node and the pod of an order to an API server. No node can have such a name.
@@ -119,4 +162,23 @@ pub enum Stage {
     Claimed,
     Active,
     Ended,
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_strike_of_a_newer_release_is_read_stopped_and_written_back_whole() {
+        let spec = json!({
+            "experiment": "e", "entry": { "faults": 0 }, "nodeName": "n", "pod": "p", "podUid": "u", "containers": [],
+            "length": Duration::ZERO, "task": { "newer": {} }, "stop": true, "unknown": 1,
+        });
+        let json = json!({ "apiVersion": "v", "kind": "Strike", "metadata": {}, "spec": spec, "status": { "phase": "Newer" } });
+        let strike = Strike::deserialize(&json).unwrap();
+        assert!(strike.is_stopped() && strike.order().is_err() && strike.read_status().is_err());
+        assert_eq!(json!(strike), json);
+    }
 }

@@ -6,31 +6,43 @@ use std::time::Duration;
 use balsa_base::flags::duration;
 use balsa_machinery::quantity::Quantity;
 use ipnet::IpNet;
+use schemars::{Schema, SchemaGenerator, json_schema};
+use schemars_derive::JsonSchema;
 use serde::Deserialize;
 use serde_json::Value;
 
 use crate::limits;
 
-#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Deserialize, JsonSchema)]
 #[serde(try_from = "Value")]
+#[schemars(schema_with = "amount_schema")]
 pub struct Span(pub Duration);
 
 /// Between 0 and 1.
-#[derive(Clone, Copy, Debug, Deserialize)]
+#[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
 #[serde(try_from = "Value")]
+#[schemars(schema_with = "amount_schema")]
 pub struct Share(pub f64);
 
-#[derive(Clone, Copy, Debug, Deserialize)]
+#[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
 #[serde(try_from = "Value")]
+#[schemars(schema_with = "amount_schema")]
 pub struct Bytes(pub u64);
 
-#[derive(Clone, Copy, Debug, Deserialize)]
+#[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
 #[serde(try_from = "Value")]
+#[schemars(schema_with = "amount_schema")]
 pub struct BytesPerSecond(pub u64);
 
-#[derive(Clone, Copy, Debug, Deserialize)]
+#[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
 #[serde(try_from = "Value")]
+#[schemars(with = "String")]
 pub struct Range(pub IpNet);
+
+/// It takes a plain number too, so that the parser can say which unit is missing.
+fn amount_schema(_: &mut SchemaGenerator) -> Schema {
+    json_schema!({ "x-kubernetes-int-or-string": true, "maxLength": limits::TEXT_CHARS })
+}
 
 fn read<T>(value: &Value, wanted: &str, parse: impl FnOnce(&str) -> Option<T>) -> Result<T, String> {
     let text = value.as_str().map_or_else(|| value.to_string(), |text| text.replace(char::is_whitespace, ""));

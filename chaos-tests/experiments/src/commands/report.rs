@@ -54,7 +54,7 @@ pub async fn get(cluster: &Cluster, namespace: &str, name: &str) -> Result<Exper
 
 /// Returns the verdict's exit code.
 pub async fn follow(cluster: &Cluster, experiment: &Experiment, reports: &Reports) -> Result<u8> {
-    let (spec, mut shown) = (Spec::parse(&experiment.spec)?, HashSet::new());
+    let (spec, mut shown) = (experiment.parse_spec()?, HashSet::new());
     let show = |status: &Status| {
         progress(&spec, status)
             .into_iter()

@@ -49,7 +49,7 @@ pub async fn run(args: Args) -> Result<u8> {
     *field = namespace.clone().into();
     let draft = Experiment::deserialize(&document)?;
     // The server would only call their fields unknown.
-    if Spec::parse(&draft.spec).is_ok() {
+    if draft.parse_spec().is_ok() {
         draft.read_spec()?;
     }
     ensure!(
@@ -61,7 +61,7 @@ pub async fn run(args: Args) -> Result<u8> {
     served.context(report::IS_OFF)?;
     // The server names a misspelt field, which would here be only a missing one.
     cluster.send::<Value>(Method::POST, &format!("{collection}&dryRun=All"), Some(&document)).await?;
-    let spec = Spec::parse(&document["spec"])?;
+    let spec = draft.parse_spec()?;
     if args.dry_run {
         return preview(&cluster, &draft, &spec, seed).await;
     }

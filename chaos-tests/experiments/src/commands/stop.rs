@@ -4,13 +4,12 @@ use anyhow::{Result, ensure};
 use balsa_history::ClusterFlags;
 use balsa_history::cluster::{Cluster, path, unless};
 use http::Method;
-use k8s_openapi::Resource;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::files::say;
 use super::report;
-use crate::api::{API_VERSION, Experiment, Object, Schedule};
+use crate::api::{API_VERSION, Experiment, HasStatus, Kind, Object, Schedule};
 use crate::limits::PATIENCE;
 
 #[derive(clap::Args)]
@@ -37,7 +36,9 @@ pub async fn run(args: Args) -> Result<()> {
         let namespace = args.cluster.namespace().unwrap_or_default();
         let mut schedules: Vec<Schedule> = Vec::new();
         outcomes.push(list(cluster, namespace).await.map(|found| schedules = found));
-        for schedule in schedules.iter().filter(|schedule| schedule.spec["suspend"] != true) {
+        for schedule in
+            schedules.iter().filter(|schedule| schedule.spec.ok().is_none_or(|spec| !spec.suspend))
+        {
             let told = |()| say(&format!("{} is suspended", schedule.title()));
             outcomes.push(set(cluster, schedule, "suspend").await.map(told));
         }
@@ -72,7 +73,7 @@ async fn confirm(cluster: &Cluster, experiment: &Experiment) -> Result<()> {
     Ok(())
 }
 
-async fn set<const ROW: usize>(cluster: &Cluster, object: &Object<ROW>, field: &str) -> Result<()> {
+async fn set<S: HasStatus>(cluster: &Cluster, object: &Object<S>, field: &str) -> Result<()> {
     unless(
         &[404],
         cluster.send::<Value>(Method::PATCH, &object.path(), Some(&json!({ "spec": { field: true } }))).await,
@@ -80,8 +81,11 @@ async fn set<const ROW: usize>(cluster: &Cluster, object: &Object<ROW>, field: &
     .map(drop)
 }
 
-async fn list<const ROW: usize>(cluster: &Cluster, namespace: &str) -> Result<Vec<Object<ROW>>> {
-    let plural = Object::<ROW>::URL_PATH_SEGMENT;
+async fn list<S: HasStatus>(cluster: &Cluster, namespace: &str) -> Result<Vec<Object<S>>>
+where
+    Object<S>: Kind,
+{
+    let plural = Object::<S>::PLURAL;
     let get = async |namespace| {
         unless(&[404], cluster.get::<Value>(&path(API_VERSION, namespace, plural, "")).await)
     };

@@ -1,8 +1,8 @@
 //! The part of a step that only a ClusterExperiment has.
 
 use anyhow::{Context, Result};
+use balsa_base::client_faults::{ClientEffect, ClientFault};
 use balsa_faults::Evidence;
-use balsa_faults::client::{ClientEffect, ClientFault};
 use futures::future::join_all;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Node;

@@ -22,7 +22,7 @@ use jiff::Timestamp;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-use crate::api::{ClusterExperiment, ClusterSchedule, Experiment, Object, Schedule, Strike};
+use crate::api::{ClusterExperiment, ClusterSchedule, Experiment, HasStatus, Object, Schedule, Strike};
 pub use crate::fleet::{Machine, Voter};
 use crate::limits::{DURATION, PARALLEL_RUNS, PATIENCE, TICK};
 pub use install::install;
@@ -90,7 +90,7 @@ impl Controller {
         let mut strikes = HashMap::<String, Vec<_>>::new();
         for strike in self.strikes.list() {
             strikes
-                .entry(strike.spec["experiment"].as_str().unwrap_or_default().to_owned())
+                .entry(strike.spec.ok().map(|spec| spec.order.experiment.clone()).unwrap_or_default())
                 .or_default()
                 .push(strike);
         }
@@ -103,7 +103,7 @@ impl Controller {
                 .filter(|one| !one.is_finished())
                 .map(|one| Arc::new(one.cast())),
         );
-        experiments.sort_by_key(|experiment| (experiment.status.is_null(), experiment.created()));
+        experiments.sort_by_key(|experiment| (experiment.status().is_none(), experiment.created()));
         for experiment in experiments.iter().filter(|experiment| !experiment.is_finished()) {
             let ahead = *running.entry(experiment.namespace()).and_modify(|count| *count += 1).or_default();
             let mut own = strikes.remove(experiment.uid()).unwrap_or_default();
@@ -136,10 +136,10 @@ impl Controller {
     }
 
     /// Returns the time until the next schedule is due.
-    async fn repeat<const SCHEDULE: usize, const EXPERIMENT: usize>(
+    async fn repeat<const OF_CLUSTER: bool>(
         &self,
-        schedules: &Store<Object<SCHEDULE>>,
-        experiments: &Store<Object<EXPERIMENT>>,
+        schedules: &Store<Schedule<OF_CLUSTER>>,
+        experiments: &Store<Experiment<OF_CLUSTER>>,
     ) -> Duration {
         let (experiments, mut idle) = (experiments.list(), DURATION);
         for schedule in schedules.list() {
@@ -155,8 +155,8 @@ impl Controller {
 }
 
 /// Returns `None` after a failure. The next round tries again.
-async fn attempt<const ROW: usize, T>(
-    object: &Object<ROW>,
+async fn attempt<S: HasStatus, const OF_CLUSTER: bool, T>(
+    object: &Object<S, OF_CLUSTER>,
     work: impl Future<Output = Result<T>>,
 ) -> Option<T> {
     // A panic would stop the machine, and do so again at each start.

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use balsa_faults::client::ClientFault;
-use serde_json::json;
+use balsa_base::client_faults::ClientFault;
 
 use crate::aim::Shot;
+use crate::api::decoded::Decoded;
 use crate::api::strike::{self, Entry, Order, Task, api_server};
 use crate::api::{Experiment, Strike};
 use crate::fleet::Machine;
@@ -86,8 +86,8 @@ fn strikes(
             Entry::Faults(index) => ("fault", index),
             Entry::Expect(index) => ("probe", index),
         };
-        let mut strike: Strike =
-            experiment.child(format!("{}-{list}-{index}-{place}-{number}", experiment.uid()), json!(order));
+        let mut strike: Strike = experiment
+            .child(format!("{}-{list}-{index}-{place}-{number}", experiment.uid()), Decoded::of(&order));
         strike.metadata.namespace = Some(namespace.to_owned());
         strike
     };

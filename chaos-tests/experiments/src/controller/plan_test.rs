@@ -18,7 +18,7 @@ struct Events {
 fn play(expect: &Value, events: &Events) -> String {
     let abort = expect.get("dns").map(|_| json!({ "longestGap": "3s" }));
     let spec = json!({ "faults": [{ "at": "10s", "for": "10s", "pause": { "pods": {} } }], "expect": [expect], "abortWhen": abort });
-    let spec = Spec::parse(&spec).unwrap();
+    let spec = Spec::parse(&serde_json::from_value(spec).unwrap()).unwrap();
     let order = |entry| {
         let [experiment, node_name, pod, pod_uid] = Default::default();
         Order {

@@ -9,43 +9,38 @@ use balsa_machinery::chaos::AUTHOR;
 use balsa_machinery::cron;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use serde::{Deserialize, Serialize};
 
 use super::step::only;
-use crate::api::Object;
+use crate::api::decoded::Decoded;
 use crate::api::experiment::Spec;
+use crate::api::schedule::Status;
+use crate::api::{Experiment, Schedule};
 use crate::limits::PATIENCE;
 
-const HISTORY: u64 = 5;
-
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct Status {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    last_time: Option<Timestamp>,
-    message: String,
-}
+const HISTORY: usize = 5;
 
 /// Returns when the schedule is due next.
-pub async fn advance<const SCHEDULE: usize, const EXPERIMENT: usize>(
+pub async fn advance<const OF_CLUSTER: bool>(
     client: &Client,
-    schedule: &Object<SCHEDULE>,
-    experiments: &[Arc<Object<EXPERIMENT>>],
+    schedule: &Schedule<OF_CLUSTER>,
+    experiments: &[Arc<Experiment<OF_CLUSTER>>],
 ) -> Result<Option<Timestamp>> {
-    let is_own = |one: &&Arc<Object<EXPERIMENT>>| {
+    let spec = schedule.spec.get()?;
+    let is_own = |one: &&Arc<Experiment<OF_CLUSTER>>| {
         one.namespace() == schedule.namespace()
             && one.metadata.owner_references.iter().flatten().any(|owner| owner.uid == schedule.uid())
     };
     let (mut finished, running): (Vec<_>, Vec<_>) =
         experiments.iter().filter(is_own).partition(|one| one.is_finished());
     finished.sort_by_key(|one| Reverse(one.created()));
-    for old in finished.into_iter().skip(schedule.spec["historyLimit"].as_u64().unwrap_or(HISTORY) as usize) {
-        client.delete::<Object<EXPERIMENT>>(old.namespace(), old.name(), &only(old.uid())).await?;
+    for old in finished.into_iter().skip(spec.history_limit.unwrap_or(HISTORY)) {
+        client.delete::<Experiment<OF_CLUSTER>>(old.namespace(), old.name(), &only(old.uid())).await?;
     }
-    if schedule.spec["suspend"] == true || schedule.is_stopped() {
+    if spec.suspend || schedule.is_deleting() {
         return Ok(None);
     }
-    let (now, mut status) = (Timestamp::now(), schedule.read_status::<Status>()?);
+    let now = Timestamp::now();
+    let mut status = schedule.read_status()?;
     match next_time(schedule, status.last_time.unwrap_or(schedule.created())) {
         Err(error) => status.message = format!("{error:#}"),
         Ok(due) if due > now => return Ok(Some(due)),
@@ -53,10 +48,8 @@ pub async fn advance<const SCHEDULE: usize, const EXPERIMENT: usize>(
             status = Status { last_time: Some(now), message: format!("the run of {due} was skipped") }
         }
         Ok(due) => {
-            let mut experiment: Object<EXPERIMENT> = schedule.child(
-                format!("{}-{}", schedule.name(), due.as_second()),
-                schedule.spec["experiment"].clone(),
-            );
+            let mut experiment: Experiment<OF_CLUSTER> = schedule
+                .child(format!("{}-{}", schedule.name(), due.as_second()), Decoded::of(&spec.experiment));
             experiment.metadata.annotations = schedule
                 .metadata
                 .annotations
@@ -69,24 +62,22 @@ pub async fn advance<const SCHEDULE: usize, const EXPERIMENT: usize>(
             };
         }
     }
-    let updated = schedule.with_status(&status);
-    if updated.status != schedule.status {
-        client.update_status(&updated).await?;
+    if schedule.status() != Some(&status) {
+        client.update_status(&schedule.with_status(&status)).await?;
     }
     Ok(None)
 }
 
-fn next_time<const SCHEDULE: usize>(schedule: &Object<SCHEDULE>, after: Timestamp) -> Result<Timestamp> {
-    let spec = &schedule.spec;
+fn next_time<const OF_CLUSTER: bool>(schedule: &Schedule<OF_CLUSTER>, after: Timestamp) -> Result<Timestamp> {
+    let spec = schedule.spec.get()?;
     schedule
         .metadata
         .annotations
         .as_ref()
         .and_then(|all| all.get(AUTHOR))
         .context("the API server did not check the author's rights")?;
-    Spec::parse(&spec["experiment"]).context("experiment")?;
-    let line: cron::Schedule =
-        spec["schedule"].as_str().unwrap_or_default().parse().map_err(Error::msg).context("schedule")?;
-    let zone = spec["timeZone"].as_str().map_or(Ok(TimeZone::UTC), TimeZone::get)?;
+    spec.experiment.get().and_then(Spec::parse).context("experiment")?;
+    let line: cron::Schedule = spec.schedule.parse().map_err(Error::msg).context("schedule")?;
+    let zone = spec.time_zone.as_deref().map_or(Ok(TimeZone::UTC), TimeZone::get)?;
     line.next(after, &zone).context("the schedule is never due")
 }

@@ -14,7 +14,6 @@ use futures::future::join_all;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Namespace, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Preconditions;
-use serde::Deserialize;
 use serde_json::json;
 
 use super::plan::Run;
@@ -22,7 +21,7 @@ use super::{Site, machines, observe, orders};
 use crate::aim::{Aimed, Field};
 use crate::api::expectation::{Expectation, Subject};
 use crate::api::experiment::{DRY_RUN, Phase, Spec, Status};
-use crate::api::strike::{Entry, Order, Stage, Task};
+use crate::api::strike::{Entry, Stage, Task};
 use crate::api::{ClusterExperiment, Experiment, Strike};
 use crate::fleet::Fleet;
 use crate::limits::{LATENESS, PATIENCE, REMARK_CHARS, REMARKS_PER_FAULT, RUNS_PER_NAMESPACE};
@@ -57,10 +56,8 @@ impl Step<'_> {
             }
             Phase::Ending | Phase::Finished => {}
         }
-        let reports = self
-            .strikes
-            .iter()
-            .filter_map(|strike| Order::deserialize(&strike.spec).ok().zip(strike.read_status().ok()));
+        let reports =
+            self.strikes.iter().filter_map(|strike| strike.order().ok().zip(strike.read_status().ok()));
         let reports = Vec::from_iter(reports);
         let due = run.advance(&reports);
         if !due.is_empty() {
@@ -109,7 +106,7 @@ impl Step<'_> {
     }
 
     async fn begin(&mut self, mut run: Run<'_>) -> Result<()> {
-        run.begin(u32::deserialize(&self.experiment.spec["seed"]).unwrap_or_else(|_| rand::random()));
+        run.begin(self.experiment.spec.get()?.run.seed.unwrap_or_else(rand::random));
         let (field, mut fleet) = (self.field().await?, None);
         if run.spec.needs_machines() {
             let Some(ready) = self.fleet(&run, self.experiment.created() + LATENESS).await? else {
@@ -149,7 +146,7 @@ impl Step<'_> {
                 (Subject::Store | Subject::State(_), _) => {}
             }
         }
-        ensure!(self.experiment.spec["dryRun"] != true, DRY_RUN);
+        ensure!(self.experiment.spec.get()?.dry_run != Some(true), DRY_RUN);
         Ok(strikes)
     }
 
@@ -283,8 +280,8 @@ impl Step<'_> {
     async fn stop_strikes(&self, must_stop: impl Fn(Entry) -> bool) -> Result<()> {
         for strike in &self.strikes {
             if !strike.is_stopped()
-                && strike.status["phase"] != json!(Stage::Ended)
-                && Entry::deserialize(&strike.spec["entry"]).is_ok_and(&must_stop)
+                && strike.status().is_none_or(|report| report.phase != Stage::Ended)
+                && strike.spec.ok().is_some_and(|spec| must_stop(spec.order.entry))
             {
                 let stop = Patch::Merge(json!({ "spec": { "stop": true } }));
                 self.client
@@ -296,7 +293,7 @@ impl Step<'_> {
     }
 
     async fn save(&mut self, status: &Status) -> Result<()> {
-        if self.experiment.read_status::<Status>()? != *status {
+        if self.experiment.read_status()? != *status {
             let updated = self.experiment.with_status(status);
             let written = if updated.is_of_cluster() {
                 self.client

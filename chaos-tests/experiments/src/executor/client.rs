@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use balsa_faults::client::Armed;
+use balsa_base::client_faults::Armed;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;

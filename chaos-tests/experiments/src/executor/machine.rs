@@ -48,7 +48,8 @@ impl Machine {
             Task::KillComponents { components, allows_no_restart } => {
                 let doomed = self.find(components, report, |one| one.is_supervised || *allows_no_restart)?;
                 report.send_modify(|report| (report.phase, report.doomed) = (Stage::Active, doomed.clone()));
-                let stored = versions.wait_for(|strike| !strike.status["doomed"].is_null());
+                let stored = versions
+                    .wait_for(|strike| strike.status().is_some_and(|stored| !stored.doomed.is_empty()));
                 timeout(LATENESS, stored)
                     .await
                     .context("the machine could not reach the API server in time")??;

@@ -15,8 +15,8 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use balsa_base::client_faults::ClientFaults;
 use balsa_client::{Client, Event, Reflector, Scope};
-use balsa_faults::client::ClientFaults;
 use balsa_faults::holder;
 use futures::future::BoxFuture;
 use tokio::sync::{Semaphore, watch};

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, bail, ensure};
 use jiff::Timestamp;
-use serde::Deserialize;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -12,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use super::sandbox::Sandbox;
 use super::{Arena, Config, client, hold, machine, probe, store};
 use crate::api::Strike;
-use crate::api::strike::{Order, Report, Stage, Task};
+use crate::api::strike::{Report, Stage, Task};
 use crate::limits::{LATENESS, PATIENCE, REPORT_INTERVAL, STRIKES_PER_NODE};
 use crate::store_check;
 
@@ -34,7 +33,7 @@ pub async fn run(config: Arc<Config>, slots: Arc<Semaphore>, versions: Versions)
             .try_acquire()
             .with_context(|| format!("the node already has {STRIKES_PER_NODE} faults and probes"))?;
         report.send_modify(|report| report.phase = Stage::Claimed);
-        let is_claimed = |strike: &Arc<Strike>| !strike.status.is_null();
+        let is_claimed = |strike: &Arc<Strike>| strike.status().is_some();
         timeout(LATENESS, versions.clone().wait_for(is_claimed))
             .await
             .context("the node could not reach the API server in time")??;
@@ -63,7 +62,7 @@ async fn resume(
     report: &watch::Sender<Report>,
     stop: &CancellationToken,
 ) -> Result<()> {
-    match (&config.arena, Task::deserialize(&strike.spec["task"])?) {
+    match (&config.arena, strike.order()?.task) {
         (Arena::Machine(machine), Task::CheckStore { .. }) => {
             store::follow(&store::folder(&machine.jobs_dir, strike.uid()), report, stop).await
         }
@@ -79,8 +78,7 @@ async fn carry_out(
     report: &watch::Sender<Report>,
     stop: &CancellationToken,
 ) -> Result<()> {
-    let order =
-        Order::deserialize(&strike.spec).context("upgrade the node, which does not understand this")?;
+    let order = strike.order().context("upgrade the node, which does not understand this")?;
     let find = |socket| Sandbox::find(socket, strike.namespace(), &order.pod_uid);
     tracing::info!(namespace = strike.namespace(), pod = order.pod, entry = ?order.entry, length = ?order.length, "a chaos strike begins");
     match (&config.arena, order.task.clone()) {

@@ -11,8 +11,9 @@ use ipnet::IpNet;
 
 use crate::aim::listing;
 use crate::api::experiment::Cut;
-use crate::api::fault::{Fault, Labels};
+use crate::api::fault::Fault;
 use crate::api::machine_fault::{Harm, MachineFault};
+use crate::api::spec::faults::Labels;
 use crate::api::strike::Task;
 use crate::limits::MACHINES_PER_FAULT;
 
