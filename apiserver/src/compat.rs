@@ -1,6 +1,7 @@
 //! Re-exports the paths that released programs import.
 
 pub(crate) mod encoding;
+mod plugin;
 
 pub use balsa_kinds::{custom, warnings};
 pub use balsa_schema::{self as schema, error, protobuf};
@@ -21,6 +22,7 @@ pub mod table {
 }
 
 pub(crate) mod admission {
+    pub use super::plugin::Plugin;
     pub use balsa_kinds::policy::{policy_complaints, webhook_complaints};
 }
 

@@ -238,7 +238,7 @@ impl ControllersArgs {
         catalog::skipped(&list, features).iter().for_each(|line| warn!("{line}"));
         let selected = catalog::PRESENT
             .iter()
-            .filter(|entry| entry.is_selected(&list) && entry.closed_gate(features).is_none());
+            .filter(|entry| entry.is_selected(&list) && entry.missing_gate(features).is_none());
         selected.map(|entry| self.workers.applied_to(entry)).collect()
     }
 

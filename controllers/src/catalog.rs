@@ -1,6 +1,6 @@
 //! Lists the controllers, and selects them by `--controllers` and `--feature-gates`.
 
-use balsa_base::flags::kubernetes::{Feature, Features};
+use balsa_base::flags::kubernetes::{Features, Gate};
 use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::upstream_names::UpstreamNames;
 use balsa_controller_runtime::world::Source::{self, *};
@@ -113,14 +113,14 @@ const OFF_BY_DEFAULT: [&str; 3] =
     [bootstrap_token::SIGNER.name, bootstrap_token::CLEANER.name, selinux_warning::CONTROLLER.name];
 
 /// These run only while their gate is on.
-const GATED: [(&str, Feature); 7] = [
-    (device_taint_eviction::CONTROLLER.name, Feature::DraDeviceTaints),
-    (pod_certificate_cleaner::CONTROLLER.name, Feature::PodCertificateRequest),
-    (podgroup_protection::CONTROLLER.name, Feature::GenericWorkload),
-    (pool_status::CONTROLLER.name, Feature::DraResourcePoolStatus),
-    (storage_migration::CONTROLLER.name, Feature::StorageVersionMigrator),
-    (storage_version_garbage::CONTROLLER.name, Feature::StorageVersionApi),
-    (trust_bundle::CONTROLLER.name, Feature::ClusterTrustBundle),
+const GATED: [(&str, Gate); 7] = [
+    (device_taint_eviction::CONTROLLER.name, Gate::DraDeviceTaints),
+    (pod_certificate_cleaner::CONTROLLER.name, Gate::PodCertificateRequest),
+    (podgroup_protection::CONTROLLER.name, Gate::GenericWorkload),
+    (pool_status::CONTROLLER.name, Gate::DraResourcePoolStatus),
+    (storage_migration::CONTROLLER.name, Gate::StorageVersionMigrator),
+    (storage_version_garbage::CONTROLLER.name, Gate::StorageVersionApi),
+    (trust_bundle::CONTROLLER.name, Gate::ClusterTrustBundle),
 ];
 
 /// Name and alias. As in stock, `--controllers` takes them, but another program runs them.
@@ -164,7 +164,7 @@ pub fn skipped(list: &str, features: Features) -> Vec<String> {
         }
         Some(format!(
             "{name} is skipped: it needs --feature-gates={}=true",
-            find(name)?.closed_gate(features)?.name()
+            find(name)?.missing_gate(features)?.name()
         ))
     };
     list.split(',').filter_map(line).collect()
@@ -172,10 +172,10 @@ pub fn skipped(list: &str, features: Features) -> Vec<String> {
 
 impl Entry {
     /// The gate that keeps the controller from running, if any.
-    pub fn closed_gate(&self, features: Features) -> Option<Feature> {
+    pub(crate) fn missing_gate(&self, features: Features) -> Option<Gate> {
         GATED
             .into_iter()
-            .find_map(|(name, gate)| (name == self.controller.name && !features.has(gate)).then_some(gate))
+            .find_map(|(name, gate)| (name == self.controller.name && !features.is_on(gate)).then_some(gate))
     }
 
     /// The first word that names the controller decides; without one, `*` does.

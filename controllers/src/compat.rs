@@ -1,5 +1,6 @@
 //! Keeps the paths that released programs import.
 
+use balsa_base::flags::kubernetes::{Feature, Features};
 pub use balsa_controller_runtime::recorder::Recorder;
 pub use balsa_controller_runtime::world::settings;
 pub use balsa_controller_runtime::{act, driver, error, health, world};
@@ -18,6 +19,13 @@ pub use crate::storage::{
     attach_detach, ephemeral_volume, selinux_warning, volume_binder, volume_expander, volume_protection,
 };
 pub use crate::workloads::{cronjob, daemonset, podgroup_protection, statefulset, ttl_after_finished};
+
+impl crate::catalog::Entry {
+    /// Returns the gate that this controller needs, if it is off.
+    pub fn closed_gate(&self, features: Features) -> Option<Feature> {
+        self.missing_gate(features)?.try_into().ok()
+    }
+}
 
 pub mod autoscaler {
     pub use crate::workloads::autoscaler::*;

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::TolerationSeconds;
 use super::manifests::Manifests;
-use super::plugin::{Plugin, Plugins, is_known};
+use super::plugin::{PluginName, Plugins, is_known};
 use super::pod_security::PodSecurityConfig;
 use super::quota::Limited;
 use crate::remote::{Logins, with_causes};
@@ -70,13 +70,8 @@ struct PolicySettings {
 const API_VERSIONS: &[&str] = &["apiserver.config.k8s.io/v1", "apiserver.k8s.io/v1alpha1"];
 
 impl AdmissionConfig {
-    pub fn runs(&self, plugin: Plugin) -> bool {
+    pub(crate) fn is_enabled(&self, plugin: PluginName) -> bool {
         self.plugins.has(plugin)
-    }
-
-    /// For a plugin that has no variant in [`Plugin`].
-    pub(super) fn runs_extra(&self, name: &'static str) -> bool {
-        self.plugins.has_extra(name)
     }
 
     pub fn from_flags(

@@ -6,11 +6,11 @@ use balsa_kinds::walk::{child, entries, set, text};
 use balsa_schema::error::ApiError;
 use serde_json::Value;
 
-use super::{AdmissionContext, Operation, Plugin};
+use super::{AdmissionContext, Operation, PluginName};
 
 /// Which objects have classes, and how a class is marked.
 struct Classed {
-    plugin: Plugin,
+    plugin: PluginName,
     group: &'static str,
     plural: &'static str,
     /// Of its spec.
@@ -23,7 +23,7 @@ struct Classed {
 
 const CLASSED: &[Classed] = &[
     Classed {
-        plugin: Plugin::DefaultStorageClass,
+        plugin: PluginName::DefaultStorageClass,
         group: "",
         plural: "persistentvolumeclaims",
         field: "storageClassName",
@@ -35,7 +35,7 @@ const CLASSED: &[Classed] = &[
         ],
     },
     Classed {
-        plugin: Plugin::DefaultIngressClass,
+        plugin: PluginName::DefaultIngressClass,
         group: "networking.k8s.io",
         plural: "ingresses",
         field: "ingressClassName",
@@ -50,7 +50,9 @@ pub(super) fn admit(ctx: &AdmissionContext<'_>, object: &mut Value) -> Result<()
         return Ok(());
     }
     let classed = CLASSED.iter().find(|classed| ctx.is(classed.group, classed.plural));
-    let Some(classed) = classed.filter(|classed| ctx.config.runs(classed.plugin)) else { return Ok(()) };
+    let Some(classed) = classed.filter(|classed| ctx.config.is_enabled(classed.plugin)) else {
+        return Ok(());
+    };
     let spec = object.get("spec").unwrap_or(&Value::Null);
     let names_one = spec.get(classed.field).is_some_and(|class| !class.is_null())
         || entries(object, "/metadata/annotations").any(|(key, _)| key == classed.annotation);

@@ -49,7 +49,7 @@ pub(crate) use devices::admin_access_errors;
 pub use node_restriction::admit_token;
 pub use options::Options;
 pub use passes::Passes;
-pub use plugin::Plugin;
+pub(crate) use plugin::PluginName;
 pub use policy::{FollowedMutations, FollowedPolicies};
 pub use quota::{Charge, Quotas, Write as QuotaWrite};
 pub use request::Write;
@@ -175,37 +175,37 @@ pub async fn admit(
     object: &mut Value,
     old: Option<&Value>,
 ) -> Result<(), ApiError> {
-    let runs = |plugin| ctx.config.runs(plugin);
-    if runs(Plugin::NamespaceLifecycle) {
+    let runs = |plugin| ctx.config.is_enabled(plugin);
+    if runs(PluginName::NamespaceLifecycle) {
         namespace_lifecycle::admit(ctx).await?;
     }
-    if runs(Plugin::LimitRanger) {
+    if runs(PluginName::LimitRanger) {
         limit_ranger::admit(ctx, object, old)?;
     }
-    if runs(Plugin::ServiceAccount) {
+    if runs(PluginName::ServiceAccount) {
         service_account::admit(ctx, object).await?;
     }
-    if runs(Plugin::NodeRestriction) {
+    if runs(PluginName::NodeRestriction) {
         node_restriction::admit(ctx, object, old)?;
     }
-    if runs(Plugin::TaintNodesByCondition) {
+    if runs(PluginName::TaintNodesByCondition) {
         taint_nodes::admit(ctx, object);
     }
-    if runs(Plugin::Priority) {
+    if runs(PluginName::Priority) {
         priority::admit(ctx, object, old)?;
     }
-    if runs(Plugin::DefaultTolerationSeconds) {
+    if runs(PluginName::DefaultTolerationSeconds) {
         toleration_seconds::admit(ctx, object);
     }
     opt_in::admit(ctx, object, old);
     default_class::admit(ctx, object)?;
-    if runs(Plugin::StorageObjectInUseProtection) {
+    if runs(PluginName::StorageObjectInUseProtection) {
         storage_protection::admit(ctx, object);
     }
-    if runs(Plugin::RuntimeClass) {
+    if runs(PluginName::RuntimeClass) {
         runtime_class::admit(ctx, object).await?;
     }
-    if runs(Plugin::PodGroupProtection) {
+    if runs(PluginName::PodGroupProtection) {
         pod_group::protect(ctx, object);
     }
     devices::admit(ctx, object, old);
@@ -213,7 +213,7 @@ pub async fn admit(
     if ctx.kind.group == balsa_machinery::chaos::GROUP {
         chaos::record_author(ctx, object, old);
     }
-    if runs(Plugin::PodTopologyLabels) {
+    if runs(PluginName::PodTopologyLabels) {
         topology_labels::admit(ctx, object)?;
     }
     Ok(())
@@ -225,41 +225,41 @@ pub async fn validate(
     object: &Value,
     old: Option<&Value>,
 ) -> Result<(), ApiError> {
-    let runs = |plugin| ctx.config.runs(plugin);
+    let runs = |plugin| ctx.config.is_enabled(plugin);
     if ctx.config.refuses_privileged {
         privileged::validate(ctx, object, old)?;
     }
-    if runs(Plugin::LimitRanger) {
+    if runs(PluginName::LimitRanger) {
         limit_ranger::validate(ctx, object, old)?;
     }
-    if runs(Plugin::ServiceAccount) {
+    if runs(PluginName::ServiceAccount) {
         service_account::validate(ctx, object).await?;
     }
-    if runs(Plugin::PodSecurity) {
+    if runs(PluginName::PodSecurity) {
         pod_security::validate(ctx, object, old).await?;
     }
-    if runs(Plugin::Priority) {
+    if runs(PluginName::Priority) {
         priority::validate(ctx, object)?;
     }
-    if runs(Plugin::PersistentVolumeClaimResize) {
+    if runs(PluginName::PersistentVolumeClaimResize) {
         claim_resize::validate(ctx, object, old)?;
     }
-    if runs(Plugin::RuntimeClass) {
+    if runs(PluginName::RuntimeClass) {
         runtime_class::validate(ctx, object).await?;
     }
-    if runs(Plugin::CertificateSubjectRestriction) {
+    if runs(PluginName::CertificateSubjectRestriction) {
         signing_request::restrict_subject(ctx, object)?;
     }
-    if runs(Plugin::PodGroupWorkloadExists) {
+    if runs(PluginName::PodGroupWorkloadExists) {
         pod_group::require_template(ctx, object).await?;
     }
-    if runs(Plugin::JobValidation) {
+    if runs(PluginName::JobValidation) {
         pod_group::keep_gang_size(ctx, object, old)?;
     }
-    if ctx.config.runs_extra(plugin::DECLARED_FEATURE_VALIDATOR) {
+    if runs(PluginName::NodeDeclaredFeatureValidator) {
         declared_features::validate(ctx, object, old)?;
     }
-    if ctx.config.runs_extra(plugin::POD_RESIZE_VALIDATOR) {
+    if runs(PluginName::PodResizeValidator) {
         pod_resize::validate(ctx, object, old)?;
     }
     pod_certificate::require_fresh(ctx, object, old)?;

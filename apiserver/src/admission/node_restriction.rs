@@ -9,7 +9,7 @@ use balsa_machinery::signing_request::SigningRequest;
 use balsa_schema::error::{ApiError, GroupResource};
 use serde_json::Value;
 
-use super::{AdmissionContext, Operation, Plugin, pod_certificate};
+use super::{AdmissionContext, Operation, PluginName, pod_certificate};
 use crate::authz::{Authorizer, api_reference};
 use crate::request::{RequestInfo, User};
 
@@ -291,7 +291,7 @@ pub async fn admit_token(
     authorizer: &Authorizer,
     request: &Value,
 ) -> Result<(), ApiError> {
-    let node = node_of(ctx.user).filter(|_| ctx.config.runs(Plugin::NodeRestriction));
+    let node = node_of(ctx.user).filter(|_| ctx.config.is_enabled(PluginName::NodeRestriction));
     let Some(node) = node else { return Ok(()) };
     let refuse = |why: &str| Err(ctx.forbidden(why));
     let bound = &request["spec"]["boundObjectRef"];

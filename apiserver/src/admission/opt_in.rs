@@ -7,17 +7,18 @@ use balsa_machinery::quota::is_extended;
 use balsa_schema::error::ApiError;
 use serde_json::{Value, json};
 
-use super::{AdmissionContext, Operation, Plugin};
+use super::{AdmissionContext, Operation, PluginName};
 
 pub(super) fn admit(ctx: &AdmissionContext<'_>, object: &mut Value, old: Option<&Value>) {
     let writes = matches!(ctx.operation, Operation::Create | Operation::Update);
     if !writes || !ctx.is("", "pods") || !ctx.subresource.is_empty() {
         return;
     }
-    if ctx.config.runs(Plugin::AlwaysPullImages) && old.is_none_or(|old| has_new_image(object, old)) {
+    if ctx.config.is_enabled(PluginName::AlwaysPullImages) && old.is_none_or(|old| has_new_image(object, old))
+    {
         always_pull(object);
     }
-    if ctx.config.runs(Plugin::ExtendedResourceToleration) {
+    if ctx.config.is_enabled(PluginName::ExtendedResourceToleration) {
         tolerate_devices(object);
     }
 }
@@ -31,14 +32,14 @@ pub(super) fn validate(
     if !writes || !ctx.subresource.is_empty() {
         return Ok(());
     }
-    if ctx.config.runs(Plugin::DenyServiceExternalIPs) && ctx.is("", "services") {
+    if ctx.config.is_enabled(PluginName::DenyServiceExternalIPs) && ctx.is("", "services") {
         let before = old.map_or(&[][..], |old| items(old, "/spec/externalIPs"));
         let before: BTreeSet<_> = before.iter().map(Value::as_str).collect();
         if !items(object, "/spec/externalIPs").iter().all(|address| before.contains(&address.as_str())) {
             return Err(ctx.forbidden("Use of external IPs is denied by admission control"));
         }
     }
-    if ctx.config.runs(Plugin::LimitPodHardAntiAffinityTopology) && ctx.is("", "pods") {
+    if ctx.config.is_enabled(PluginName::LimitPodHardAntiAffinityTopology) && ctx.is("", "pods") {
         return check_anti_affinity(ctx, object);
     }
     Ok(())

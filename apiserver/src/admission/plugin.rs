@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 
-/// Callers may match this enum exhaustively, so newer plugins have only a name: see `EXTRA`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Plugin {
+pub(crate) enum PluginName {
     AlwaysPullImages,
     CertificateApproval,
     CertificateSigning,
@@ -21,10 +20,12 @@ pub enum Plugin {
     MutatingAdmissionPolicy,
     MutatingAdmissionWebhook,
     NamespaceLifecycle,
+    NodeDeclaredFeatureValidator,
     NodeRestriction,
     PersistentVolumeClaimResize,
     PodGroupProtection,
     PodGroupWorkloadExists,
+    PodResizeValidator,
     PodSecurity,
     PodTopologyLabels,
     Priority,
@@ -37,11 +38,11 @@ pub enum Plugin {
     ValidatingAdmissionWebhook,
 }
 
-use Plugin::*;
+use PluginName::*;
 
 /// With the name, and whether it runs unless it is disabled. As in the stock server, but for `NodeRestriction`, which goes
 /// with the authorizer for nodes.
-const PLUGINS: &[(Plugin, &str, bool)] = &[
+const PLUGINS: &[(PluginName, &str, bool)] = &[
     (AlwaysPullImages, "AlwaysPullImages", false),
     (CertificateApproval, "CertificateApproval", true),
     (CertificateSigning, "CertificateSigning", true),
@@ -58,10 +59,12 @@ const PLUGINS: &[(Plugin, &str, bool)] = &[
     (MutatingAdmissionPolicy, "MutatingAdmissionPolicy", true),
     (MutatingAdmissionWebhook, "MutatingAdmissionWebhook", true),
     (NamespaceLifecycle, "NamespaceLifecycle", true),
+    (NodeDeclaredFeatureValidator, "NodeDeclaredFeatureValidator", true),
     (NodeRestriction, "NodeRestriction", true),
     (PersistentVolumeClaimResize, "PersistentVolumeClaimResize", true),
     (PodGroupProtection, "PodGroupProtection", true),
     (PodGroupWorkloadExists, "PodGroupWorkloadExists", true),
+    (PodResizeValidator, "PodResizeValidator", true),
     (PodSecurity, "PodSecurity", true),
     (PodTopologyLabels, "PodTopologyLabels", true),
     (Priority, "Priority", true),
@@ -73,12 +76,6 @@ const PLUGINS: &[(Plugin, &str, bool)] = &[
     (ValidatingAdmissionPolicy, "ValidatingAdmissionPolicy", true),
     (ValidatingAdmissionWebhook, "ValidatingAdmissionWebhook", true),
 ];
-
-pub(super) const DECLARED_FEATURE_VALIDATOR: &str = "NodeDeclaredFeatureValidator";
-pub(super) const POD_RESIZE_VALIDATOR: &str = "PodResizeValidator";
-
-/// The plugins that have no variant in [`Plugin`], and whether each runs unless it is disabled.
-const EXTRA: &[(&str, bool)] = &[(DECLARED_FEATURE_VALIDATOR, true), (POD_RESIZE_VALIDATOR, true)];
 
 /// Names of the stock server that nothing here answers to. To disable one of them is no mistake.
 const ABSENT: &[(&str, &str)] = &[
@@ -93,29 +90,19 @@ const ABSENT: &[(&str, &str)] = &[
     ("PodTolerationRestriction", "it is not there yet"),
 ];
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Id {
-    Variant(Plugin),
-    Extra(&'static str),
-}
-
 /// Those that run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Plugins(BTreeSet<Id>);
+pub struct Plugins(BTreeSet<PluginName>);
 
 impl Default for Plugins {
     fn default() -> Plugins {
-        Plugins(all().filter(|(_, _, runs)| *runs).map(|(plugin, _, _)| plugin).collect())
+        Plugins(PLUGINS.iter().filter(|(_, _, runs)| *runs).map(|(plugin, _, _)| *plugin).collect())
     }
 }
 
 impl Plugins {
-    pub fn has(&self, plugin: Plugin) -> bool {
-        self.0.contains(&Id::Variant(plugin))
-    }
-
-    pub fn has_extra(&self, name: &'static str) -> bool {
-        self.0.contains(&Id::Extra(name))
+    pub(super) fn has(&self, plugin: PluginName) -> bool {
+        self.0.contains(&plugin)
     }
 
     /// The default ones, with these and without those. All complaints go to `refusals`.
@@ -152,13 +139,8 @@ impl Plugins {
     }
 }
 
-fn all() -> impl Iterator<Item = (Id, &'static str, bool)> {
-    let extra = EXTRA.iter().map(|&(name, runs)| (Id::Extra(name), name, runs));
-    PLUGINS.iter().map(|&(plugin, name, runs)| (Id::Variant(plugin), name, runs)).chain(extra)
-}
-
-fn find(name: &str) -> Option<Id> {
-    all().find(|(_, known, _)| *known == name).map(|(plugin, _, _)| plugin)
+fn find(name: &str) -> Option<PluginName> {
+    PLUGINS.iter().find(|(_, known, _)| *known == name).map(|(plugin, _, _)| *plugin)
 }
 
 /// Whether the stock server has a plugin of that name.
@@ -182,8 +164,8 @@ mod tests {
             choose("NodeRestriction,AlwaysPullImages", "PodSecurity,MutatingAdmissionWebhook");
         assert_eq!(refusals, Vec::<String>::new());
         assert!(plugins.has(AlwaysPullImages) && !plugins.has(PodSecurity) && plugins.has(ResourceQuota));
-        assert!(plugins.has_extra(POD_RESIZE_VALIDATOR));
-        assert!(!choose("", "PodResizeValidator").0.has_extra(POD_RESIZE_VALIDATOR));
+        assert!(plugins.has(PodResizeValidator));
+        assert!(!choose("", "PodResizeValidator").0.has(PodResizeValidator));
         let (_, refusals) = choose("Priority,ImagePolicyWebhook,Typo", "Priority,Other");
         assert_eq!(
             refusals,

@@ -2,7 +2,7 @@
 //!
 //! Source: KEP-1965, the feature gate `APIServerIdentity`.
 
-use balsa_base::flags::kubernetes::Feature;
+use balsa_base::flags::kubernetes::Gate;
 use balsa_kinds::walk::{int, text};
 use balsa_machinery::names;
 use balsa_schema::error::ApiError;
@@ -57,7 +57,7 @@ impl Identity {
 }
 
 pub(super) async fn refresh(api: &Api, identity: &Identity) -> Result<(), ApiError> {
-    if !api.features.has(Feature::ApiServerIdentity) {
+    if !api.features.is_on(Gate::ApiServerIdentity) {
         return Ok(());
     }
     let now = Timestamp::now();

@@ -2,7 +2,7 @@
 //!
 //! Source: KEP-2339, the feature gate `StorageVersionAPI`.
 
-use balsa_base::flags::kubernetes::Feature;
+use balsa_base::flags::kubernetes::Gate;
 use balsa_kinds::kinds::{self, Kind, Kinds, common_encoding};
 use balsa_kinds::meta::format_time;
 use balsa_kinds::walk::{items, remove};
@@ -19,7 +19,7 @@ const VERSION: &str = "v1alpha1";
 
 pub(super) async fn publish(api: &Api, server: &str) -> Result<(), ApiError> {
     let served = api.registry.load().builtin.clone();
-    if !api.features.has(Feature::StorageVersionApi) || !served.has_version(GROUP, VERSION) {
+    if !api.features.is_on(Gate::StorageVersionApi) || !served.has_version(GROUP, VERSION) {
         return Ok(());
     }
     for kind in kinds::known().all() {

@@ -52,11 +52,11 @@ fn is_served(kind: &Kind, settings: &[Setting], features: Features) -> bool {
     let implied = || setting(kind.stored()).filter(|_| kind.group == "scheduling.k8s.io");
     let setting = setting(kind).or_else(implied);
     let is_wanted = setting.map_or(maturity(kind) == "ga", |setting| setting.is_on);
-    let Some(gate) = kind.traits.gate else { return is_wanted };
-    if is_wanted && setting.is_some() && !features.has(gate) {
+    let Some(gate) = kind.gate() else { return is_wanted };
+    if is_wanted && setting.is_some() && !features.is_on(gate) {
         tracing::warn!("{} is not served without --feature-gates={}=true", keys(kind)[0], gate.name());
     }
-    is_wanted && features.has(gate)
+    is_wanted && features.is_on(gate)
 }
 
 /// The keys that name a kind, the most specific first.

@@ -1,6 +1,6 @@
 //! REST writes: create, update, patch, delete and the subresources that are written to.
 
-use balsa_base::flags::kubernetes::ExtraFeature;
+use balsa_base::flags::kubernetes::Gate;
 use balsa_kinds::kinds::Kind;
 use balsa_kinds::warnings::fitting;
 use balsa_schema::FieldValidation;
@@ -263,7 +263,7 @@ fn ignores_read_errors(api: &Api, request: &Request) -> Result<bool, ApiError> {
         let json = crate::pipeline::body::as_json(&request.body, content_type(request))?;
         serde_json::from_slice(&json).is_ok_and(|asked: delete_unreadable::Asked| asked.is_set)
     };
-    Ok(is_asked && api.features.has_extra(ExtraFeature::AllowUnsafeMalformedObjectDeletion))
+    Ok(is_asked && api.features.is_on(Gate::AllowUnsafeMalformedObjectDeletion))
 }
 
 /// The body wins over the query.

@@ -5,13 +5,13 @@
 use std::future::Future;
 use std::time::Instant;
 
-use balsa_base::flags::kubernetes::ExtraFeature;
+use balsa_base::flags::kubernetes::Gate;
 use balsa_kinds::kinds;
 use balsa_schema::error::{ApiError, FieldError};
 use serde_json::Value;
 
 use super::{Api, Target, Writer};
-use crate::admission::{self, AdmissionContext, Operation, Passes, Plugin, Write};
+use crate::admission::{self, AdmissionContext, Operation, Passes, PluginName, Write};
 use crate::authz::{check_attester, check_pod_signer};
 use crate::metrics::Step;
 
@@ -104,11 +104,11 @@ impl Api {
     ) -> Result<(), ApiError> {
         let registry = self.registry.load();
         if let Some(object) =
-            object.as_deref_mut().filter(|_| ctx.config.runs(Plugin::MutatingAdmissionPolicy))
+            object.as_deref_mut().filter(|_| ctx.config.is_enabled(PluginName::MutatingAdmissionPolicy))
         {
             self.mutations.mutate(ctx, &self.authorizer, &registry, object, old, passes).await?;
         }
-        if ctx.config.runs(Plugin::MutatingAdmissionWebhook) && is_for_webhooks(ctx) {
+        if ctx.config.is_enabled(PluginName::MutatingAdmissionWebhook) && is_for_webhooks(ctx) {
             self.webhooks.change(ctx, &self.authorizer, &registry, object, old, passes).await?;
         }
         Ok(())
@@ -123,7 +123,7 @@ impl Api {
     ) -> Result<(), ApiError> {
         match (ctx.kind.group.as_str(), ctx.kind.plural.as_str(), old) {
             ("certificates.k8s.io", "clustertrustbundles", _)
-                if ctx.config.runs(Plugin::ClusterTrustBundleAttest) =>
+                if ctx.config.is_enabled(PluginName::ClusterTrustBundleAttest) =>
             {
                 Box::pin(check_attester(&self.authorizer, ctx.user, new, old)).await
             }
@@ -146,7 +146,7 @@ impl Api {
         [new, old]: [&Value; 2],
     ) -> Result<Vec<FieldError>, ApiError> {
         let is_status = target.subresource == "status" && target.kind.is("resource.k8s.io", "resourceclaims");
-        if !is_status || !self.features.has_extra(ExtraFeature::DraGranularStatusAuthorization) {
+        if !is_status || !self.features.is_on(Gate::DraGranularStatusAuthorization) {
             return Ok(Vec::new());
         }
         let (request, kind) = (target.info(verb), target.kind.working());
@@ -185,10 +185,10 @@ impl Api {
         old: Option<&Value>,
     ) -> Result<(), ApiError> {
         let (registry, write) = (self.registry.load(), Write { new, old });
-        if ctx.config.runs(Plugin::ValidatingAdmissionPolicy) {
+        if ctx.config.is_enabled(PluginName::ValidatingAdmissionPolicy) {
             self.policies.check(ctx, &self.authorizer, &registry, write).await?;
         }
-        if ctx.config.runs(Plugin::ValidatingAdmissionWebhook) && is_for_webhooks(ctx) {
+        if ctx.config.is_enabled(PluginName::ValidatingAdmissionWebhook) && is_for_webhooks(ctx) {
             self.webhooks.judge(ctx, &self.authorizer, &registry, write).await?;
         }
         Ok(())

@@ -17,7 +17,7 @@ use serde_json::Value;
 
 use super::base::Base;
 use super::{Api, Target, Writer, check_nesting, parameter_rights};
-use crate::admission::{self, AdmissionContext, Charge, Operation, Plugin};
+use crate::admission::{self, AdmissionContext, Charge, Operation, PluginName};
 use crate::authz::{check_escalation, check_grants, check_signer};
 use crate::cache::{CachedObject, encode};
 use crate::metrics::Step;
@@ -231,10 +231,10 @@ impl<'a> Change<'a> {
         admission::validate(&context, &new, Some(old)).await?;
         api.require_further_rights(&context, &new, Some(old)).await?;
         let decides = match self.target.subresource.as_str() {
-            "approval" => Plugin::CertificateApproval,
-            _ => Plugin::CertificateSigning,
+            "approval" => PluginName::CertificateApproval,
+            _ => PluginName::CertificateSigning,
         };
-        if api.admission.runs(decides) {
+        if api.admission.is_enabled(decides) {
             check_signer(&api.authorizer, &self.writer.user, &request, &new, old).await?;
         }
         match self.seen {

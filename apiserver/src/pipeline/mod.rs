@@ -22,7 +22,7 @@ use balsa_schema::measure;
 use serde_json::Value;
 
 use crate::admission::{
-    AdmissionConfig, Charge, FollowedMutations, FollowedPolicies, Options, Plugin, QuotaWrite, Quotas,
+    AdmissionConfig, Charge, FollowedMutations, FollowedPolicies, Options, PluginName, QuotaWrite, Quotas,
     Webhooks,
 };
 use crate::audit::{AuditContext, Auditor};
@@ -215,7 +215,7 @@ impl Api {
         new: &Value,
         old: Option<&Value>,
     ) -> Result<Charge, ApiError> {
-        if !self.admission.runs(Plugin::ResourceQuota) {
+        if !self.admission.is_enabled(PluginName::ResourceQuota) {
             return Ok(Charge::default());
         }
         let write = QuotaWrite {

@@ -11,6 +11,7 @@ pub mod causes;
 pub mod certified_key;
 pub mod client_cert;
 pub mod client_faults;
+mod compat;
 pub mod flags;
 pub mod grpc_target;
 pub mod head;

@@ -4,7 +4,7 @@
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
-use balsa_base::flags::kubernetes::{ExtraFeature, Feature, Features};
+use balsa_base::flags::kubernetes::{Features, Gate};
 use serde_json::Value;
 
 use super::Kind;
@@ -111,18 +111,18 @@ fn nested_fields_in_use(object: &mut Value, spec: &str) -> BTreeSet<(String, &'s
 fn each_gated_field(kind: &Kind, features: Features, mut visit: impl FnMut(&str, &str, &str)) {
     if let Some(at) = kind.pod_spec_path() {
         visit(at, "evictionResponders", "EvictionRequestAPI");
-        if !features.has(Feature::GenericWorkload) {
-            visit(at, "schedulingGroup", Feature::GenericWorkload.name());
+        if !features.is_on(Gate::GenericWorkload) {
+            visit(at, "schedulingGroup", Gate::GenericWorkload.name());
         }
         let sources = || format!("{at}.volumes[].projected.sources[]");
-        if !features.has_extra(ExtraFeature::ClusterTrustBundleProjection) {
+        if !features.is_on(Gate::ClusterTrustBundleProjection) {
             visit(&sources(), "clusterTrustBundle", "ClusterTrustBundleProjection");
         }
-        if !features.has(Feature::PodCertificateRequest) {
-            visit(&sources(), "podCertificate", Feature::PodCertificateRequest.name());
+        if !features.is_on(Gate::PodCertificateRequest) {
+            visit(&sources(), "podCertificate", Gate::PodCertificateRequest.name());
         }
     }
-    let taints = Feature::DraDeviceTaints;
+    let taints = Gate::DraDeviceTaints;
     match kind.plural.as_str() {
         "pods" => {
             visit("status", "volumeHealth", "CSIVolumeHealth");
@@ -170,7 +170,7 @@ fn each_gated_field(kind: &Kind, features: Features, mut visit: impl FnMut(&str,
             for list in ["bools", "ints", "strings", "versions"] {
                 visit("spec.devices[].attributes{}", list, "DRAListTypeAttributes");
             }
-            if !features.has(taints) {
+            if !features.is_on(taints) {
                 visit("spec.devices[]", "taints", taints.name());
             }
         }
@@ -180,7 +180,7 @@ fn each_gated_field(kind: &Kind, features: Features, mut visit: impl FnMut(&str,
             for request in ["exactly", "firstAvailable[]"] {
                 let at = format!("{spec}.devices.requests[].{request}");
                 visit(&at, "derivedAttributes", "DRADerivedAttributes");
-                if !features.has(taints) {
+                if !features.is_on(taints) {
                     visit(&at, "tolerations", taints.name());
                 }
             }

@@ -34,6 +34,7 @@ mod extension;
 mod fields;
 mod flow_control;
 mod gated_fields;
+mod gates;
 mod index;
 mod ingress;
 mod job;
@@ -162,7 +163,7 @@ pub struct Traits {
     pub ratchets: bool,
     /// Objects vanish by themselves after this time (etcd lease).
     pub ttl_seconds: Option<i64>,
-    /// The kind is served only while this feature gate is on.
+    /// A copy of [`Kind::gate`] for released programs.
     pub gate: Option<Feature>,
 }
 

@@ -2,8 +2,6 @@
 //!
 //! Each resource is stored in the version that release 0.1 stores, so that its servers can read it during an upgrade.
 
-use balsa_base::flags::kubernetes::Feature;
-
 use super::row::{Words, cluster, namespaced, status};
 use super::{Kind, certificate, convert, device, migration, pod_group, pod_group_beta, storage_version};
 use crate::table as print;
@@ -43,21 +41,17 @@ pub(super) fn rows() -> Vec<Kind> {
 
 fn pod_group(version: &'static str) -> Kind {
     namespaced(SCHEDULING, version, Words("PodGroup", "podgroups", "podgroup"))
-        .behind(Feature::GenericWorkload)
         .with_status(const { &[status("PodGroup")] })
         .prints(print::POD_GROUP)
 }
 
 fn workload(version: &'static str) -> Kind {
-    namespaced(SCHEDULING, version, Words("Workload", "workloads", "workload"))
-        .behind(Feature::GenericWorkload)
-        .hooks(pod_group::WORKLOAD)
+    namespaced(SCHEDULING, version, Words("Workload", "workloads", "workload")).hooks(pod_group::WORKLOAD)
 }
 
 pub(super) fn migration(version: &'static str) -> Kind {
     let words = Words("StorageVersionMigration", "storageversionmigrations", "storageversionmigration");
     cluster("storagemigration.k8s.io", version, words)
-        .behind(Feature::StorageVersionMigrator)
         .with_status(const { &[status("StorageVersionMigration")] })
         .needs_resource_version()
         .hooks(migration::HOOKS)
@@ -70,7 +64,6 @@ pub(super) fn pod_certificate_request(version: &'static str) -> Kind {
         version,
         Words("PodCertificateRequest", "podcertificaterequests", "podcertificaterequest"),
     )
-    .behind(Feature::PodCertificateRequest)
     .with_status(const { &[status("PodCertificateRequest")] })
     .needs_resource_version()
     .hooks(certificate::pod_request::HOOKS)
@@ -79,7 +72,6 @@ pub(super) fn pod_certificate_request(version: &'static str) -> Kind {
 
 pub(super) fn trust_bundle(version: &'static str) -> Kind {
     cluster(CERTIFICATES, version, Words("ClusterTrustBundle", "clustertrustbundles", "clustertrustbundle"))
-        .behind(Feature::ClusterTrustBundle)
         .needs_resource_version()
         .hooks(certificate::trust_bundle::HOOKS)
         .prints(print::TRUST_BUNDLE)

@@ -1,6 +1,6 @@
 //! Rules that depend on the request as well as on the object: its verb, its API version, its time and the feature gates.
 
-use balsa_base::flags::kubernetes::{ExtraFeature, Features};
+use balsa_base::flags::kubernetes::{Features, Gate};
 use balsa_machinery::names;
 use balsa_schema::error::{FieldError, FieldErrorKind};
 use jiff::Timestamp;
@@ -59,7 +59,7 @@ impl Kind {
                 errors.iter_mut().for_each(pod_group_beta::rename_field)
             }
             ("autoscaling", "horizontalpodautoscalers", _)
-                if !features.has_extra(ExtraFeature::HpaScaleToZero)
+                if !features.is_on(Gate::HpaScaleToZero)
                     && new["spec"]["minReplicas"] == 0
                     && old.is_none_or(|old| old["spec"]["minReplicas"] != 0) =>
             {
@@ -73,7 +73,7 @@ impl Kind {
         }
         let is_always_strict =
             ["ipaddresses", "servicecidrs"].iter().any(|plural| self.is("networking.k8s.io", plural));
-        if !features.has_extra(ExtraFeature::StrictIpCidrValidation) && !is_always_strict {
+        if !features.is_on(Gate::StrictIpCidrValidation) && !is_always_strict {
             errors.retain(|error| !address::is_strict_only(error));
         }
     }

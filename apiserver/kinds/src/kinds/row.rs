@@ -1,6 +1,5 @@
 //! How a row of the table is written: start with where the kind lives, then say where it differs.
 
-use balsa_base::flags::kubernetes::Feature;
 use smol_str::SmolStr;
 
 use super::{Conversion, Hooks, Kind, Part, StorageClass, Subresource, Traits};
@@ -81,7 +80,7 @@ fn stored(
         storage: StorageClass::Etcd { prefix: SmolStr::new_static(prefix) },
         hooks: Hooks::NONE,
         printer: print::NAME_AND_AGE,
-        traits: PLAIN,
+        traits: Traits { gate: super::gates::of(group, kind).and_then(|gate| gate.try_into().ok()), ..PLAIN },
         conversion: None,
         custom: None,
         deprecation: None,
@@ -163,9 +162,6 @@ impl Kind {
     /// One hour, as a stock server keeps events.
     pub(super) fn expires_after_an_hour(self) -> Kind {
         Kind { traits: Traits { ttl_seconds: Some(3600), ..self.traits }, ..self }
-    }
-    pub(super) fn behind(self, gate: Feature) -> Kind {
-        Kind { traits: Traits { gate: Some(gate), ..self.traits }, ..self }
     }
     pub(super) fn deprecated(self, warning: &'static str) -> Kind {
         Kind { deprecation: Some(SmolStr::new_static(warning)), ..self }

@@ -3,20 +3,20 @@
 
 use std::collections::BTreeMap;
 
-use balsa_base::flags::kubernetes::{Feature, Features};
+use balsa_base::flags::kubernetes::{Features, Gate};
 use smol_str::SmolStr;
 
 use crate::authz::rule::Rule;
 
 /// The gates that lines may depend on.
-const GATES: &[Feature] = &[
-    Feature::ClusterTrustBundle,
-    Feature::DraDeviceTaintRules,
-    Feature::DraResourcePoolStatus,
-    Feature::GenericWorkload,
-    Feature::PodCertificateRequest,
-    Feature::StorageVersionApi,
-    Feature::StorageVersionMigrator,
+const GATES: &[Gate] = &[
+    Gate::ClusterTrustBundle,
+    Gate::DraDeviceTaintRules,
+    Gate::DraResourcePoolStatus,
+    Gate::GenericWorkload,
+    Gate::PodCertificateRequest,
+    Gate::StorageVersionApi,
+    Gate::StorageVersionMigrator,
 ];
 
 #[derive(Debug, Default)]
@@ -61,7 +61,7 @@ pub fn parse(text: &str, features: Features) -> Policy {
             continue;
         }
         let (line, is_on) = match line.split_once(" if ") {
-            Some((line, gate)) => (line, features.has(feature(gate))),
+            Some((line, gate)) => (line, features.is_on(feature(gate))),
             None => (line, true),
         };
         if !line.starts_with(' ') {
@@ -80,7 +80,7 @@ pub fn parse(text: &str, features: Features) -> Policy {
     policy
 }
 
-fn feature(name: &str) -> Feature {
+fn feature(name: &str) -> Gate {
     let found = GATES.iter().find(|feature| feature.name() == name);
     *found.unwrap_or_else(|| panic!("policy.txt names the unknown gate {name}"))
 }

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use balsa_base::flags::kubernetes::Feature;
+use balsa_base::flags::kubernetes::Gate;
 use balsa_client::ObjectKey;
 use k8s_openapi::api::scheduling::v1beta1::PodGroup;
 use tokio::time::Instant;
@@ -126,7 +126,7 @@ impl State {
     fn quorum(&self, key: &ObjectKey) -> Result<usize, String> {
         const OFF: &str =
             "pod groups need a scheduler with --feature-gates=GenericWorkload=true,GangScheduling=true";
-        ensure(self.policy.features.has(Feature::GenericWorkload), OFF)?;
+        ensure(self.policy.features.is_on(Gate::GenericWorkload), OFF)?;
         let group = self
             .groups
             .get(key)
@@ -137,8 +137,7 @@ impl State {
             "schedulingConstraints and resourceClaims of a pod group are not supported; give its pods affinity and claims",
         )?;
         let Some(gang) = &spec.scheduling_policy.gang else { return Ok(1) };
-        ensure(self.policy.features.has(Feature::GangScheduling), OFF)
-            .map(|()| gang.min_count.max(1) as usize)
+        ensure(self.policy.features.is_on(Gate::GangScheduling), OFF).map(|()| gang.min_count.max(1) as usize)
     }
 
     /// Members that fit have no hints of their own; they are taken along when another tries again.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use balsa_base::flags::kubernetes::Feature;
+use balsa_base::flags::kubernetes::Gate;
 use balsa_client::{ObjectKey, Resource};
 use balsa_controller_runtime::object::name_of;
 use k8s_openapi::api::apps::v1::{ReplicaSet, StatefulSet};
@@ -54,7 +54,7 @@ pub fn watched_kinds(policy: &Arc<Policy>, kinds: &mut impl Kinds) {
     if policy.allocates_devices() {
         device_kinds(policy, kinds);
     }
-    if policy.features.has(Feature::GenericWorkload) {
+    if policy.features.is_on(Gate::GenericWorkload) {
         kinds.kind(State::take_group);
     }
 }
@@ -83,7 +83,7 @@ fn device_kinds(policy: &Policy, kinds: &mut impl Kinds) {
         set_by_name(&mut state.snapshot.devices.classes, last, new);
         state.queue.notify(Event::DeviceClass, &state.snapshot);
     });
-    if policy.features.has(Feature::DraDeviceTaintRules) {
+    if policy.features.is_on(Gate::DraDeviceTaintRules) {
         kinds.kind(|state, last, new| {
             set_by_name(&mut state.snapshot.devices.taint_rules, last, new);
             state.queue.notify(Event::Devices(None), &state.snapshot);

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_base::flags::kubernetes::Feature;
+use balsa_base::flags::kubernetes::Gate;
 use balsa_client::ObjectKey;
 use tokio::time::Instant;
 use tracing::{Instrument, debug, error_span, warn};
@@ -52,7 +52,7 @@ pub struct State {
 impl State {
     pub fn new(policy: Arc<Policy>, now: Instant) -> Self {
         let mut snapshot = Snapshot::default();
-        snapshot.devices.ignores_taints = !policy.features.has(Feature::DraDeviceTaints);
+        snapshot.devices.ignores_taints = !policy.features.is_on(Gate::DraDeviceTaints);
         Self {
             outbox: VecDeque::new(),
             queue: Queue::new(policy.timing),

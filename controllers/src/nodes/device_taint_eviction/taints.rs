@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use balsa_base::flags::kubernetes::Feature;
+use balsa_base::flags::kubernetes::Gate;
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::device::{allocated, consumers, pool_of_device, selects, tolerates};
 use balsa_controller_runtime::object::{created_at, namespace_of, plus_seconds, uid_of};
@@ -21,7 +21,7 @@ use crate::nodes::resourceclaim::claim_names;
 
 /// Rules count only while their gate is on.
 pub fn rules(world: &World) -> Vec<Arc<DeviceTaintRule>> {
-    if world.settings.features.has(Feature::DraDeviceTaintRules) {
+    if world.settings.features.is_on(Gate::DraDeviceTaintRules) {
         world.device_taint_rules.list()
     } else {
         Vec::new()

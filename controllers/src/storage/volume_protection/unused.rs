@@ -1,6 +1,6 @@
 //! Keeps the condition `Unused` of a bound claim, whose time tells since when no pod has needed it (KEP-5541).
 
-use balsa_base::flags::kubernetes::ExtraFeature;
+use balsa_base::flags::kubernetes::Gate;
 use balsa_controller_runtime::object::{api_time, is_deleting, key_of};
 use balsa_controller_runtime::pod::is_terminated;
 use balsa_controller_runtime::world::action::Action;
@@ -13,7 +13,7 @@ const UNUSED: &str = "Unused";
 pub(super) fn plan(world: &World, claim: &PersistentVolumeClaim, now: Timestamp) -> Option<Action> {
     let old = claim.status.as_ref().filter(|status| status.phase.as_deref() == Some("Bound"))?;
     if is_deleting(&claim.metadata)
-        || !world.settings.features.has_extra(ExtraFeature::PersistentVolumeClaimUnusedSinceTime)
+        || !world.settings.features.is_on(Gate::PersistentVolumeClaimUnusedSinceTime)
     {
         return None;
     }

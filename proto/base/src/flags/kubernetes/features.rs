@@ -6,56 +6,48 @@ use std::sync::LazyLock;
 
 use super::super::gates;
 
-/// A gate that takes both values. Callers may match this enum exhaustively, so new gates go into [`ExtraFeature`].
+/// A gate that takes both values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Feature {
+#[non_exhaustive]
+pub enum Gate {
+    AllowUnsafeMalformedObjectDeletion,
     ApiServerIdentity,
     ClusterTrustBundle,
+    ClusterTrustBundleProjection,
+    ConstrainedImpersonation,
     DraDeviceTaintRules,
     DraDeviceTaints,
+    DraGranularStatusAuthorization,
     DraResourcePoolStatus,
     GangScheduling,
     GenericWorkload,
+    HpaScaleToZero,
+    PersistentVolumeClaimUnusedSinceTime,
     PodCertificateRequest,
     StorageVersionApi,
     StorageVersionMigrator,
-}
-
-/// A further gate that takes both values. Unlike [`Feature`], this enum can grow.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum ExtraFeature {
-    ConstrainedImpersonation,
-    DraGranularStatusAuthorization,
     StrictIpCidrValidation,
-    AllowUnsafeMalformedObjectDeletion,
-    ClusterTrustBundleProjection,
-    HpaScaleToZero,
-    PersistentVolumeClaimUnusedSinceTime,
 }
 
 /// `gates.txt` has the defaults.
-const SWITCHES: &[(Feature, &str)] = &[
-    (Feature::ApiServerIdentity, "APIServerIdentity"),
-    (Feature::ClusterTrustBundle, "ClusterTrustBundle"),
-    (Feature::DraDeviceTaintRules, "DRADeviceTaintRules"),
-    (Feature::DraDeviceTaints, "DRADeviceTaints"),
-    (Feature::DraResourcePoolStatus, "DRAResourcePoolStatus"),
-    (Feature::GangScheduling, "GangScheduling"),
-    (Feature::GenericWorkload, "GenericWorkload"),
-    (Feature::PodCertificateRequest, "PodCertificateRequest"),
-    (Feature::StorageVersionApi, "StorageVersionAPI"),
-    (Feature::StorageVersionMigrator, "StorageVersionMigrator"),
-];
-
-const EXTRA_SWITCHES: &[(ExtraFeature, &str)] = &[
-    (ExtraFeature::ConstrainedImpersonation, "ConstrainedImpersonation"),
-    (ExtraFeature::DraGranularStatusAuthorization, "DRAResourceClaimGranularStatusAuthorization"),
-    (ExtraFeature::StrictIpCidrValidation, "StrictIPCIDRValidation"),
-    (ExtraFeature::AllowUnsafeMalformedObjectDeletion, "AllowUnsafeMalformedObjectDeletion"),
-    (ExtraFeature::ClusterTrustBundleProjection, "ClusterTrustBundleProjection"),
-    (ExtraFeature::HpaScaleToZero, "HPAScaleToZero"),
-    (ExtraFeature::PersistentVolumeClaimUnusedSinceTime, "PersistentVolumeClaimUnusedSinceTime"),
+const SWITCHES: &[(Gate, &str)] = &[
+    (Gate::AllowUnsafeMalformedObjectDeletion, "AllowUnsafeMalformedObjectDeletion"),
+    (Gate::ApiServerIdentity, "APIServerIdentity"),
+    (Gate::ClusterTrustBundle, "ClusterTrustBundle"),
+    (Gate::ClusterTrustBundleProjection, "ClusterTrustBundleProjection"),
+    (Gate::ConstrainedImpersonation, "ConstrainedImpersonation"),
+    (Gate::DraDeviceTaintRules, "DRADeviceTaintRules"),
+    (Gate::DraDeviceTaints, "DRADeviceTaints"),
+    (Gate::DraGranularStatusAuthorization, "DRAResourceClaimGranularStatusAuthorization"),
+    (Gate::DraResourcePoolStatus, "DRAResourcePoolStatus"),
+    (Gate::GangScheduling, "GangScheduling"),
+    (Gate::GenericWorkload, "GenericWorkload"),
+    (Gate::HpaScaleToZero, "HPAScaleToZero"),
+    (Gate::PersistentVolumeClaimUnusedSinceTime, "PersistentVolumeClaimUnusedSinceTime"),
+    (Gate::PodCertificateRequest, "PodCertificateRequest"),
+    (Gate::StorageVersionApi, "StorageVersionAPI"),
+    (Gate::StorageVersionMigrator, "StorageVersionMigrator"),
+    (Gate::StrictIpCidrValidation, "StrictIPCIDRValidation"),
 ];
 
 /// The first gate of a pair can be on only while the second is. Without a value, it goes off with the second.
@@ -66,7 +58,7 @@ const DEPENDENCIES: &[(&str, &str)] = &[
     ("StorageVersionAPI", "APIServerIdentity"),
 ];
 
-impl Feature {
+impl Gate {
     /// The name in `--feature-gates`.
     pub fn name(self) -> &'static str {
         SWITCHES.iter().find(|(feature, ..)| *feature == self).expect("every feature has a row").1
@@ -77,24 +69,12 @@ impl Feature {
     }
 }
 
-impl ExtraFeature {
-    fn bit(self) -> u64 {
-        1 << (SWITCHES.len() + self as usize)
-    }
-}
-
 /// The name and the state of each gate in `gates.txt`.
 pub(super) fn states() -> impl Iterator<Item = (&'static str, &'static str)> {
     include_str!("gates.txt")
         .lines()
         .filter(|line| !line.starts_with('#'))
         .filter_map(|line| line.split_once(' '))
-}
-
-/// The bit in [`Features`] and the name of each gate that takes both values.
-fn switches() -> impl Iterator<Item = (u64, &'static str)> {
-    let extra = EXTRA_SWITCHES.iter().map(|&(feature, name)| (feature.bit(), name));
-    SWITCHES.iter().map(|&(feature, name)| (feature.bit(), name)).chain(extra)
 }
 
 fn is_on(text: &str, name: &str) -> bool {
@@ -133,26 +113,22 @@ impl Features {
                 "--feature-gates={name}=false has no effect, because the feature is always enabled: remove it"
             );
         }
-        Features(switches().filter(|(_, name)| is_on(text, name)).map(|(bit, _)| bit).sum())
+        Features(SWITCHES.iter().filter(|(_, name)| is_on(text, name)).map(|(gate, _)| gate.bit()).sum())
     }
 
-    pub fn has(self, feature: Feature) -> bool {
-        self.0 & feature.bit() != 0
-    }
-
-    pub fn has_extra(self, feature: ExtraFeature) -> bool {
-        self.0 & feature.bit() != 0
+    pub fn is_on(self, gate: Gate) -> bool {
+        self.0 & gate.bit() != 0
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::gates::parse;
-    use super::{Feature, Features, states, switches};
+    use super::{Features, Gate, SWITCHES, states};
 
     #[test]
     fn each_gate_with_a_default_switches_something() {
-        let mut known: Vec<_> = switches().map(|(_, name)| name).collect();
+        let mut known: Vec<_> = SWITCHES.iter().map(|(_, name)| *name).collect();
         known.sort_unstable();
         let listed = states().filter(|(_, state)| state.starts_with("default-"));
         assert_eq!(known, listed.map(|(name, _)| name).collect::<Vec<_>>());
@@ -160,17 +136,17 @@ mod tests {
 
     #[test]
     fn a_gate_without_a_value_follows_the_gate_that_it_depends_on() {
-        assert!(!Features::of(&parse("DRADeviceTaints=false").unwrap()).has(Feature::DraDeviceTaintRules));
-        assert!(Features::of("GenericWorkload=true").has(Feature::GangScheduling));
+        assert!(!Features::of(&parse("DRADeviceTaints=false").unwrap()).is_on(Gate::DraDeviceTaintRules));
+        assert!(Features::of("GenericWorkload=true").is_on(Gate::GangScheduling));
     }
 
     #[test]
     fn a_gate_has_its_default_or_the_last_value_given() {
         let defaults = Features::default();
-        assert!(defaults.has(Feature::DraDeviceTaints) && !defaults.has(Feature::GenericWorkload));
+        assert!(defaults.is_on(Gate::DraDeviceTaints) && !defaults.is_on(Gate::GenericWorkload));
         let text = parse("GenericWorkload=false,DRADeviceTaints=false,kube:GenericWorkload=true").unwrap();
         let given = Features::of(&text);
-        assert!(!given.has(Feature::DraDeviceTaints) && given.has(Feature::GenericWorkload));
+        assert!(!given.is_on(Gate::DraDeviceTaints) && given.is_on(Gate::GenericWorkload));
     }
 
     #[test]

@@ -4,7 +4,8 @@ mod features;
 pub mod gates;
 pub mod serving;
 
-pub use features::{ExtraFeature, Feature, Features};
+pub use crate::compat::{ExtraFeature, Feature};
+pub use features::{Features, Gate};
 pub use serving::ServingFlags;
 
 use super::refused::{Refusal, no};
