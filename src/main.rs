@@ -144,9 +144,6 @@ fn main() -> ExitCode {
         Err(error) => return fail(&error),
     };
     up::preflight::raise_open_files();
-    balsa_nodeagent::enable_pods_api(|pod| {
-        balsa_schema::protobuf::Form::of("v1", "Pod")?.bare(&serde_json::to_vec(pod).ok()?).ok()
-    });
     let runtime = match runtime::builder().build() {
         Ok(runtime) => runtime,
         Err(error) => return fail(&anyhow::Error::new(error).context("start the async runtime")),
@@ -303,7 +300,9 @@ async fn run(verb: Verb) -> Result<ExitCode> {
         Verb::Nodeagent { args, .. } => {
             logging::init_json("info");
             shutdown::on_signal(&shutdown)?;
-            balsa_nodeagent::run(args.into_config()?, when_ready(), shutdown).await.map_err(Into::into)
+            balsa_nodeagent::run::run_node(components::node::config(*args)?, when_ready(), shutdown)
+                .await
+                .map_err(Into::into)
         }
     };
     outcome.map(|()| ExitCode::SUCCESS)

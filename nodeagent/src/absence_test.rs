@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use crate::api_link::{self, ApiLink, Offline};
-use crate::config::Config;
+use crate::config::NodeConfig;
 use crate::host::mounts;
 use crate::pod::facts;
 use crate::pod::paths::Paths;
@@ -106,7 +106,7 @@ async fn a_static_pod_stays_while_its_manifest_cannot_be_read() {
 #[tokio::test]
 async fn a_folder_that_cannot_be_read_is_not_taken_for_an_empty_one() {
     let root = tempfile::tempdir().unwrap();
-    let config = Config::in_data_dir(root.path());
+    let config = NodeConfig::in_data_dir(root.path());
     let paths = config.paths();
     fs::create_dir_all(&paths.root_dir).unwrap();
     symlink(paths.pods(), paths.pods()).unwrap();

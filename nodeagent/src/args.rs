@@ -1,4 +1,4 @@
-//! Defines the kubelet's flags and turns them into a `Config`.
+//! Defines the kubelet's flags and turns them into a `NodeConfig`.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
@@ -7,7 +7,7 @@ use balsa_client::ClientConfig;
 use k8s_openapi::api::core::v1::Taint;
 
 use crate::api_link::USER_AGENT;
-use crate::config::{Config, RuntimeChoice};
+use crate::config::{NodeConfig, RuntimeChoice};
 use crate::config_file::read;
 use crate::error::Error;
 use crate::host::thresholds::Thresholds;
@@ -109,17 +109,18 @@ pub struct Args {
 }
 
 impl Args {
-    pub fn into_config(self) -> Result<Config, Error> {
-        let mut config = Config::in_data_dir(&self.root_dir.join("runtime"));
+    #[doc(hidden)]
+    pub fn into_node_config(self) -> Result<NodeConfig, Error> {
+        let mut config = NodeConfig::in_data_dir(&self.root_dir.join("runtime"));
         config.root_dir.clone_from(&self.root_dir);
         config.services = self.services.clone();
         config.services.pod_network = self.services.network_mode().is_own();
         config.pod_logs_dir = PathBuf::from(crate::config::POD_LOGS_DIR);
         // This flag comes first, because the clientCAFile that it overrules need not exist.
         config.client_ca_pem = self.client_ca_file.as_deref().map(read).transpose()?;
-        config.resources.exposure.client_ca_file.clone_from(&self.client_ca_file);
+        config.server.client_ca_file.clone_from(&self.client_ca_file);
         if let Some(path) = &self.config {
-            kubelet_config::apply(path, &mut config)?;
+            kubelet_config::apply_file(path, &mut config)?;
         }
         self.apply_identity(&mut config)?;
         config.pods.apply_flags(&self.pods)?;
@@ -138,7 +139,7 @@ impl Args {
         Ok(config)
     }
 
-    fn apply_identity(&self, config: &mut Config) -> Result<(), Error> {
+    fn apply_identity(&self, config: &mut NodeConfig) -> Result<(), Error> {
         if let Some(name) = &self.hostname_override {
             config.node_name.clone_from(name);
             config.hostname.clone_from(name);
@@ -171,7 +172,7 @@ impl Args {
         Ok(())
     }
 
-    fn apply_behaviour(&self, config: &mut Config) {
+    fn apply_behaviour(&self, config: &mut NodeConfig) {
         config.healthz.set_port(self.healthz_port.unwrap_or(config.healthz.port()));
         config.serializes_pulls = self.serialize_image_pulls.unwrap_or(config.serializes_pulls);
         config.rotates_certificates = self.rotate_certificates.unwrap_or(config.rotates_certificates);
@@ -188,7 +189,7 @@ impl Args {
         }
     }
 
-    fn apply_paths(&self, config: &mut Config) -> Result<(), Error> {
+    fn apply_paths(&self, config: &mut NodeConfig) -> Result<(), Error> {
         if let Some(socket) = &self.container_runtime_endpoint {
             config.runtime = RuntimeChoice::Endpoint(socket.clone());
         }

@@ -1,5 +1,8 @@
 //! Keeps the Rust paths of earlier releases working.
 
+pub(crate) mod calls;
+pub(crate) mod config;
+
 pub use balsa_network::{announce, dns, dual_stack, pod_network as network, policy, proxy};
 
 pub mod services {
@@ -14,7 +17,8 @@ pub mod services {
         tasks: &TaskTracker,
         shutdown: &CancellationToken,
     ) -> Result<(), Error> {
-        balsa_network::start(&crate::cni::network_config(config), client, tasks, shutdown).await.map(drop)
+        let network = crate::cni::network_config(&config.clone().into());
+        balsa_network::start(&network, client, tasks, shutdown).await.map(drop)
     }
 }
 

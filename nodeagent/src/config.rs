@@ -9,6 +9,7 @@ use std::time::Duration;
 use balsa_client::ClientConfig;
 use k8s_openapi::api::core::v1::Taint;
 
+pub use crate::compat::config::{Config, ResourceSettings};
 use crate::host::capacity::Reserved;
 use crate::host::thresholds::Thresholds;
 use crate::node::cloud::CloudFlags;
@@ -31,8 +32,9 @@ pub enum RuntimeChoice {
     Supervised(containerd::Config),
 }
 
+#[doc(hidden)]
 #[derive(Clone)]
-pub struct Config {
+pub struct NodeConfig {
     pub node_name: String,
     pub hostname: String,
     pub node_ips: Vec<IpAddr>,
@@ -55,9 +57,13 @@ pub struct Config {
     pub client_ca_pem: Option<Vec<u8>>,
     /// Certificate and key, read again when they change; `None`: self-signed, kept in `root_dir/pki`.
     pub serving_files: Option<(PathBuf, PathBuf)>,
+    pub(crate) server: ServerSettings,
+    /// The pods API is served only with this. It needs Kubernetes' protobuf tables, which this crate does not have.
+    pub pod_encoder: Option<crate::serve::pods_api::Encoder>,
     pub max_pods: u32,
     pub reserved: Reserved,
-    pub resources: ResourceSettings,
+    pub(crate) resources: Protection,
+    pub(crate) event_rate: crate::event::Rate,
     /// Below which the node is under pressure.
     pub thresholds: Thresholds,
     pub enforces_cpu_quota: bool,
@@ -69,6 +75,7 @@ pub struct Config {
     pub log_rotation: rotate::Policy,
     /// Service proxy, cluster DNS and pod network.
     pub services: balsa_network::Args,
+    pub(crate) proxy_host: ProxyHost,
     /// The proxy's own way to the API server; `None`: that of `client`.
     pub proxy_client: Option<ClientConfig>,
     /// How long a pressure condition outlasts its shortage.
@@ -85,32 +92,35 @@ pub struct Config {
     pub notes: Vec<String>,
 }
 
+/// Protects the node's memory, disks and processors.
 #[derive(Debug, Clone, Default)]
-pub struct ResourceSettings {
-    pub(crate) eviction: eviction::Settings,
-    pub(crate) image_gc: image_gc::Policy,
-    pub(crate) cgroups: cgroup::Settings,
-    pub(crate) shutdown: shutdown::Settings,
-    /// They are here because the released `Config` cannot gain a field.
-    pub(crate) exposure: Exposure,
-    pub(crate) conntrack: crate::host::conntrack::Settings,
-    pub(crate) event_rate: crate::event::Rate,
-    pub(crate) oom_kills_one_process: bool,
+pub(crate) struct Protection {
+    pub eviction: eviction::Settings,
+    pub image_gc: image_gc::Policy,
+    pub cgroups: cgroup::Settings,
+    pub shutdown: shutdown::Settings,
+    pub oom_kills_one_process: bool,
 }
 
-/// How the agent's ports are offered and protected.
+/// Configures the agent's own API.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Exposure {
+pub(crate) struct ServerSettings {
+    pub is_disabled: bool,
     pub tls: balsa_base::tls_choice::TlsChoice,
     pub requests_certificate: bool,
-    pub makes_util_chains: bool,
-    pub has_no_server: bool,
     pub client_ca_file: Option<PathBuf>,
     pub restrictions: crate::serve::Restrictions,
-    pub proxy_ports: crate::serve::proxy_ports::Ports,
 }
 
-impl ResourceSettings {
+/// Configures the host for the service proxy.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ProxyHost {
+    pub conntrack: crate::host::conntrack::Settings,
+    pub ports: crate::serve::proxy_ports::Ports,
+    pub makes_util_chains: bool,
+}
+
+impl Protection {
     /// Finds the mistakes that involve several settings, once file and flags are applied.
     pub(crate) fn mistakes(&self) -> impl Iterator<Item = String> {
         let checks =
@@ -124,7 +134,7 @@ pub const POD_LOGS_DIR: &str = "/var/log/pods";
 /// The stock port of the agent's own API.
 pub const PORT: u16 = 10250;
 
-impl Config {
+impl NodeConfig {
     /// Stock defaults, with everything of this node below `data_dir` and containerd as a child.
     pub fn in_data_dir(data_dir: &Path) -> Self {
         let hostname = info::hostname();
@@ -147,9 +157,12 @@ impl Config {
             listen: SocketAddr::from(([0, 0, 0, 0], PORT)),
             client_ca_pem: None,
             serving_files: None,
+            server: ServerSettings::default(),
+            pod_encoder: None,
             max_pods: 110,
             reserved: Reserved::default(),
-            resources: Default::default(),
+            resources: Protection::default(),
+            event_rate: Default::default(),
             thresholds: Thresholds::default(),
             enforces_cpu_quota: true,
             placement: Default::default(),
@@ -157,6 +170,7 @@ impl Config {
             pods: Default::default(),
             log_rotation: rotate::Policy { max_bytes: 10 << 20, max_files: 5 },
             services: balsa_network::Args::default(),
+            proxy_host: ProxyHost::default(),
             proxy_client: None,
             pressure_transition: Duration::from_secs(300),
             cgroup_driver: cgroup::Driver::default(),
@@ -212,7 +226,7 @@ impl Config {
 
     /// A certificate that is given wins. `balsa up` gives one that the cluster signs and renews.
     pub(crate) fn serving_rotation(&self) -> Option<Serving> {
-        let is_wanted = self.resources.exposure.requests_certificate && self.serving_files.is_none();
+        let is_wanted = self.server.requests_certificate && self.serving_files.is_none();
         Some(Serving {
             file: self.root_dir.join("pki/kubelet-server-current.pem"),
             client: self.client.clone().filter(|_| is_wanted)?,

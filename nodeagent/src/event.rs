@@ -142,10 +142,6 @@ fn about_pod(pod: &Pod, field_path: Option<String>) -> About {
 }
 
 impl Poster {
-    pub async fn run(self, shutdown: CancellationToken) {
-        self.run_at(Rate::default(), shutdown).await;
-    }
-
     pub(crate) async fn run_at(mut self, rate: Rate, shutdown: CancellationToken) {
         let mut full_at = Instant::now();
         while let Some(Some(fact)) = shutdown.run_until_cancelled(self.queue.recv()).await {

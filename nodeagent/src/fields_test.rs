@@ -4,9 +4,9 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::config::Config;
+use crate::config::NodeConfig;
 use crate::ignored_fields::rows;
-use crate::kubelet_config::{KINDS, apply_document};
+use crate::kubelet_config::{KINDS, apply_fields};
 
 struct Outcome {
     mistakes: String,
@@ -21,13 +21,13 @@ fn apply(kind: &str, field: &str, yaml: &str) -> Outcome {
     if field == "preloadedImagesVerificationAllowlist" {
         document["imagePullCredentialsVerificationPolicy"] = json!("NeverVerifyAllowlistedImages");
     }
-    let mut config = Config::in_data_dir(Path::new("/nowhere"));
-    let mistakes = apply_document(document.as_object().unwrap(), &mut config).concat();
+    let mut config = NodeConfig::in_data_dir(Path::new("/nowhere"));
+    let mistakes = apply_fields(document.as_object().unwrap(), &mut config).concat();
     Outcome { mistakes, warnings: config.notes.concat(), settings: settings(&config) }
 }
 
-/// `Config` holds credentials, and so does not implement `Debug`.
-fn settings(it: &Config) -> String {
+/// `NodeConfig` holds credentials, and so does not implement `Debug`.
+fn settings(it: &NodeConfig) -> String {
     let node = (&it.taints, &it.cloud, it.register_node, &it.pod_logs_dir, &it.runtime, &it.static_pod_dir);
     let network =
         (&it.cluster_dns, &it.cluster_domain, &it.resolv_conf, &it.services, it.proxy_client.is_some());

@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 use balsa_base::flags::duration;
 use serde_json::Value;
 
-use crate::config::{Config, RuntimeChoice};
+pub use crate::compat::calls::{apply, apply_document};
+use crate::config::{NodeConfig, RuntimeChoice};
 use crate::config_file::{self, Document, is_default, read, typed};
 use crate::error::Error;
 use crate::host::thresholds::Thresholds;
@@ -21,11 +22,11 @@ use crate::{fixed_fields, ignored_fields, proxy_config};
 pub const KINDS: [&str; 2] = ["KubeletConfiguration", "KubeProxyConfiguration"];
 
 /// Applies the file's documents of [`KINDS`]; the others belong to `balsa up`. An error names all wrong fields.
-pub fn apply(path: &Path, config: &mut Config) -> Result<(), Error> {
+pub(crate) fn apply_file(path: &Path, config: &mut NodeConfig) -> Result<(), Error> {
     let mut documents = config_file::documents(path)?;
     documents.retain(|document| KINDS.contains(&config_file::kind(document)));
     let mut mistakes: Vec<String> =
-        documents.iter().flat_map(|document| apply_document(document, config)).collect();
+        documents.iter().flat_map(|document| apply_fields(document, config)).collect();
     if documents.is_empty() {
         mistakes.push(format!("kind must be {}", KINDS.join(" or ")));
     }
@@ -36,7 +37,8 @@ pub fn apply(path: &Path, config: &mut Config) -> Result<(), Error> {
 }
 
 /// Applies one document of [`KINDS`], and returns its mistakes.
-pub fn apply_document(document: &Document, config: &mut Config) -> Vec<String> {
+#[doc(hidden)]
+pub fn apply_fields(document: &Document, config: &mut NodeConfig) -> Vec<String> {
     let kind = config_file::kind(document);
     let apply = if kind == "KubeletConfiguration" { apply_field } else { proxy_config::apply_field };
     let fields = document.iter().filter(|(_, value)| !value.is_null());
@@ -50,7 +52,7 @@ pub fn apply_document(document: &Document, config: &mut Config) -> Vec<String> {
     mistakes.into_iter().map(|why| format!("{kind}: {why}")).collect()
 }
 
-fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(), String> {
+fn apply_field(name: &str, value: &Value, config: &mut NodeConfig) -> Result<(), String> {
     match name {
         "apiVersion" | "kind" => {}
         "address" | "port" | "tlsCertFile" | "tlsPrivateKeyFile" | "podLogsDir" | "containerLogMaxSize"
@@ -99,18 +101,14 @@ fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(), Str
         _ if config.placement.apply_field(name, value)? => {}
         "rotateCertificates" => config.rotates_certificates = typed(name, value)?,
         "healthzPort" => config.healthz.set_port(typed(name, value)?),
-        "enableServer" if value == false => config.resources.exposure.has_no_server = true,
-        "enableSystemLogHandler" if value == false => {
-            config.resources.exposure.restrictions.refuses_system_logs = true
-        }
-        "enableDebuggingHandlers" if value == false => {
-            config.resources.exposure.restrictions.refuses_debugging = true
-        }
-        "eventRecordQPS" if value == 0 => config.resources.event_rate.per_second = Some(0),
+        "enableServer" if value == false => config.server.is_disabled = true,
+        "enableSystemLogHandler" if value == false => config.server.restrictions.refuses_system_logs = true,
+        "enableDebuggingHandlers" if value == false => config.server.restrictions.refuses_debugging = true,
+        "eventRecordQPS" if value == 0 => config.event_rate.per_second = Some(0),
         _ if is_default(value) => {}
         "healthzBindAddress" => config.healthz.set_ip(typed(name, value)?),
-        "eventRecordQPS" => config.resources.event_rate.per_second = typed(name, value)?,
-        "eventBurst" => config.resources.event_rate.burst = typed(name, value)?,
+        "eventRecordQPS" => config.event_rate.per_second = typed(name, value)?,
+        "eventBurst" => config.event_rate.burst = typed(name, value)?,
         "singleProcessOOMKill" => config.resources.oom_kills_one_process = typed(name, value)?,
         "providerID" => config.cloud.provider_id = typed(name, value)?,
         "cgroupDriver" => config.cgroup_driver = typed(name, value)?,
@@ -125,15 +123,15 @@ fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(), Str
 }
 
 /// `value` is not a zero value.
-fn apply_hardening(name: &str, value: &Value, config: &mut Config) -> Result<(), String> {
-    let exposure = &mut config.resources.exposure;
+fn apply_hardening(name: &str, value: &Value, config: &mut NodeConfig) -> Result<(), String> {
+    let settings = &mut config.server;
     match name {
-        "tlsCipherSuites" => exposure.tls.suites = tls_policy::suites(typed(name, value)?)?,
+        "tlsCipherSuites" => settings.tls.suites = tls_policy::suites(typed(name, value)?)?,
         "enableServer" | "enableDebuggingHandlers" if typed::<bool>(name, value)? => {}
-        "tlsCurvePreferences" => exposure.tls.groups = tls_policy::groups(typed(name, value)?)?,
-        "tlsMinVersion" => exposure.tls.min = tls_policy::min_version(&typed::<String>(name, value)?)?,
-        "serverTLSBootstrap" => exposure.requests_certificate = typed(name, value)?,
-        "makeIPTablesUtilChains" => exposure.makes_util_chains = typed(name, value)?,
+        "tlsCurvePreferences" => settings.tls.groups = tls_policy::groups(typed(name, value)?)?,
+        "tlsMinVersion" => settings.tls.min = tls_policy::min_version(&typed::<String>(name, value)?)?,
+        "serverTLSBootstrap" => settings.requests_certificate = typed(name, value)?,
+        "makeIPTablesUtilChains" => config.proxy_host.makes_util_chains = typed(name, value)?,
         "protectKernelDefaults" | "failSwapOn" | "failCgroupV1" if typed::<bool>(name, value)? => {
             crate::host::demands::check(name, Path::new("/"))?
         }
@@ -150,19 +148,19 @@ fn non_empty(text: String) -> Option<String> {
 }
 
 /// The agent caches no review, so any `cacheTTL` holds, here and in `authorization`.
-fn apply_authentication(value: &Value, config: &mut Config) -> Result<(), String> {
+fn apply_authentication(value: &Value, config: &mut NodeConfig) -> Result<(), String> {
     if value["anonymous"]["enabled"] == true {
         return Err("authentication.anonymous.enabled: anonymous access to the node agent is not supported: set it to false"
             .to_owned());
     }
     let webhook = &value["webhook"]["enabled"];
-    config.resources.exposure.restrictions.refuses_tokens = webhook == false || webhook == "false";
+    config.server.restrictions.refuses_tokens = webhook == false || webhook == "false";
     if let Some(path) = value["x509"]["clientCAFile"].as_str().filter(|path| !path.is_empty()) {
         if config.client_ca_pem.is_some() {
             config.notes.push(format!("--client-ca-file overrules clientCAFile {path}"));
             return Ok(());
         }
-        config.resources.exposure.client_ca_file = Some(path.into());
+        config.server.client_ca_file = Some(path.into());
         config.client_ca_pem = Some(
             read(Path::new(path))
                 .map_err(|error| format!("field authentication.x509.clientCAFile: {error}"))?,
@@ -194,14 +192,14 @@ mod tests {
         ] {
             let document =
                 serde_saphyr::from_str(&format!("{{kind: KubeletConfiguration, {field}}}")).unwrap();
-            let said = apply_document(&document, &mut Config::in_data_dir(Path::new("/nowhere"))).concat();
+            let said = apply_fields(&document, &mut NodeConfig::in_data_dir(Path::new("/nowhere"))).concat();
             assert!(said.contains(words) && said.is_empty() == words.is_empty(), "{field}: {said}");
         }
     }
 
     #[test]
     fn known_fields_act_defaults_pass_and_the_rest_is_named() {
-        let mut config = Config::in_data_dir(Path::new("/nowhere"));
+        let mut config = NodeConfig::in_data_dir(Path::new("/nowhere"));
         let document = serde_json::json!({
             "kind": "KubeletConfiguration", "apiVersion": "kubelet.config.k8s.io/v1beta1",
             "clusterDNS": ["10.96.0.10"], "maxPods": 42, "containerLogMaxSize": "1Mi",
@@ -209,7 +207,7 @@ mod tests {
             "syncFrequency": "0s", "memorySwap": {}, "cgroupDriver": "systemd",
             "serializeImagePulls": true, "evictionHard": { "memory.available": "0" },
         });
-        assert_eq!(apply_document(document.as_object().unwrap(), &mut config), [""; 0]);
+        assert_eq!(apply_fields(document.as_object().unwrap(), &mut config), [""; 0]);
         assert_eq!((config.parallel_pulls(), config.cgroup_driver), (1, crate::cgroup::Driver::Systemd));
         assert_eq!(config.thresholds.storage_available, None);
         assert_eq!(config.cluster_dns, ["10.96.0.10".parse::<IpAddr>().unwrap()]);
@@ -218,7 +216,7 @@ mod tests {
 
         let strange =
             serde_json::json!({ "kind": "KubeletConfiguration", "cgroupDriver": "x", "podsPerCore": 1 });
-        let mistakes = apply_document(strange.as_object().unwrap(), &mut config);
+        let mistakes = apply_fields(strange.as_object().unwrap(), &mut config);
         assert!(mistakes[0].contains("cgroupDriver") && mistakes[1].contains("podsPerCore"));
     }
 }

@@ -1,6 +1,8 @@
 //! The node agent: a kubelet that also runs the node's networking (`balsa_network`).
 //!
 //! [`run()`] starts its tasks. `tests/tidy/layers/balsa-nodeagent.txt` lists the modules by layer.
+//!
+//! Items that are hidden from this documentation are for Balsa's own crates, and may change in any release.
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
@@ -55,9 +57,7 @@ mod absence_test;
 mod fields_test;
 
 pub use args::Args;
+pub use compat::calls::{enable_pods_api, run};
+pub use compat::config::Config;
 pub use compat::{announce, dns, dual_stack, network, policy, proxy, services};
-pub use config::Config;
 pub use error::Error;
-pub use run::run;
-
-pub use serve::pods_api::enable_pods_api;

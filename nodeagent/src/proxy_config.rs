@@ -9,7 +9,7 @@ use balsa_client::ClientConfig;
 use balsa_network::proxy::{ProxyMode, ipvs_scheduler};
 use serde_json::Value;
 
-use crate::config::Config;
+use crate::config::NodeConfig;
 use crate::config_file::{Document, is_default, typed, unsupported};
 use crate::fixed_fields;
 use crate::host::conntrack::IPVS_TIMEOUTS;
@@ -20,7 +20,7 @@ const USER_AGENT: &str = concat!("kube-proxy/balsa-", env!("CARGO_PKG_VERSION"))
 /// kubeadm prints this path, which exists only inside of kube-proxy's pod.
 const KUBEADM_KUBECONFIG: &str = "/var/lib/kube-proxy/kubeconfig.conf";
 
-pub fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(), String> {
+pub fn apply_field(name: &str, value: &Value, config: &mut NodeConfig) -> Result<(), String> {
     match name {
         "apiVersion" | "kind" => {}
         _ if is_default(value) => {}
@@ -46,16 +46,12 @@ pub fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(),
         "clientConnection" => apply_connection(&typed(name, value)?, config)?,
         "bindAddress" if value == "0.0.0.0" || value == "::" => {}
         "detectLocalMode" if value == "ClusterCIDR" => {}
-        "metricsBindAddress" => {
-            config.resources.exposure.proxy_ports.metrics = Some(address(name, value, METRICS_PORT)?)
-        }
-        "healthzBindAddress" => {
-            config.resources.exposure.proxy_ports.health = Some(address(name, value, HEALTH_PORT)?)
-        }
-        "bindAddressHardFail" => config.resources.exposure.proxy_ports.are_required = typed(name, value)?,
+        "metricsBindAddress" => config.proxy_host.ports.metrics = Some(address(name, value, METRICS_PORT)?),
+        "healthzBindAddress" => config.proxy_host.ports.health = Some(address(name, value, HEALTH_PORT)?),
+        "bindAddressHardFail" => config.proxy_host.ports.are_required = typed(name, value)?,
         "conntrack" => {
             for (field, value) in typed::<Document>(name, value)? {
-                config.resources.conntrack.apply_field(&field, &value)?;
+                config.proxy_host.conntrack.apply_field(&field, &value)?;
             }
         }
         _ => fixed_fields::check(fixed_fields::PROXY, name, value)?,
@@ -64,7 +60,7 @@ pub fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<(),
 }
 
 /// Upstream's default mode is iptables, so its files often have this field without a mode.
-pub fn note_unused_masquerading(config: &mut Config) {
+pub fn note_unused_masquerading(config: &mut NodeConfig) {
     let settings = &config.services.proxy;
     if config.services.proxy_mode == ProxyMode::Auto
         && settings.iptables.masquerade_all
@@ -84,7 +80,7 @@ fn address(name: &str, value: &Value, default_port: u16) -> Result<SocketAddr, S
     })
 }
 
-fn apply_section(section: &str, fields: &Document, config: &mut Config) -> Result<(), String> {
+fn apply_section(section: &str, fields: &Document, config: &mut NodeConfig) -> Result<(), String> {
     let settings = &mut config.services.proxy;
     let tuning = match section {
         "iptables" => &mut settings.iptables,
@@ -112,7 +108,7 @@ fn apply_section(section: &str, fields: &Document, config: &mut Config) -> Resul
             ("nftables", _) => fixed_fields::check(fixed_fields::PROXY, &name, value)?,
             // Released agents start with any field and value in the other two sections.
             ("ipvs", field) if IPVS_TIMEOUTS.contains(&field) => {
-                config.notes.extend(config.resources.conntrack.apply_ipvs_field(field, value).err())
+                config.notes.extend(config.proxy_host.conntrack.apply_ipvs_field(field, value).err())
             }
             ("iptables", "masqueradeBit" | "localhostNodePorts") => {
                 config.notes.extend(fixed_fields::check(fixed_fields::PROXY, &name, value).err())
@@ -125,7 +121,7 @@ fn apply_section(section: &str, fields: &Document, config: &mut Config) -> Resul
 }
 
 #[expect(clippy::disallowed_methods, reason = "it runs at start-up")]
-fn apply_connection(fields: &Document, config: &mut Config) -> Result<(), String> {
+fn apply_connection(fields: &Document, config: &mut NodeConfig) -> Result<(), String> {
     for (field, value) in fields.iter().filter(|(_, value)| !is_default(value)) {
         let name = format!("clientConnection.{field}");
         match field.as_str() {
@@ -164,7 +160,7 @@ mod tests {
     #[test]
     fn the_proxy_gets_its_own_server_and_mode_and_names_a_field_that_it_lacks() {
         let folder = tempfile::tempdir().unwrap();
-        let mut config = Config::in_data_dir(folder.path());
+        let mut config = NodeConfig::in_data_dir(folder.path());
         let path = folder.path().join("proxy.conf");
         let connection = json!({ "kubeconfig": path, "qps": 0 });
         assert!(

@@ -32,7 +32,8 @@ use tracing::{info, warn};
 use crate::api_link::{self, ApiLink, Change, Offline};
 use crate::cgroup::Hierarchy;
 use crate::cni;
-use crate::config::{Config, RuntimeChoice};
+pub use crate::compat::calls::run;
+use crate::config::{NodeConfig, RuntimeChoice};
 use crate::devices::Devices;
 use crate::error::Error;
 use crate::eviction::Evictor;
@@ -63,8 +64,9 @@ use crate::{event, limits};
 ///
 /// The future is boxed so that this crate compiles it, and not every caller.
 #[inline(never)]
-pub fn run(
-    config: Config,
+#[doc(hidden)]
+pub fn run_node(
+    config: NodeConfig,
     ready: oneshot::Sender<()>,
     shutdown: CancellationToken,
 ) -> BoxFuture<'static, Result<(), Error>> {
@@ -72,7 +74,7 @@ pub fn run(
 }
 
 async fn run_agent(
-    config: Config,
+    config: NodeConfig,
     ready: oneshot::Sender<()>,
     shutdown: CancellationToken,
 ) -> Result<(), Error> {
@@ -116,7 +118,7 @@ async fn start_runtime(choice: &RuntimeChoice) -> Result<(Option<Containerd>, Ar
 
 /// The agent over a runtime that answers.
 async fn run_on(
-    config: Config,
+    config: NodeConfig,
     runtime: Arc<dyn Runtime>,
     ready: oneshot::Sender<()>,
     shutdown: CancellationToken,
@@ -135,7 +137,7 @@ async fn run_on(
     let devices = Arc::new(Devices::open(config.devices(), link.clone(), runtime.clone()).await?);
     let (events, poster) = event::recorder(link.clone(), &config.node_name);
     let (statuses, writer) = status_writer::status_writer(link.clone());
-    tasks.spawn_boxed(poster.run_at(config.resources.event_rate, shutdown.clone()));
+    tasks.spawn_boxed(poster.run_at(config.event_rate, shutdown.clone()));
     tasks.spawn_boxed(writer.run(shutdown.clone()));
 
     let (readiness_in, readiness) = watch::channel(ready::unknown());
@@ -181,7 +183,7 @@ async fn run_on(
 
     if config.client.is_some() {
         let shared = shared.clone();
-        let plugins = async move { shared.volumes.run_with(shared.devices.handlers()).await };
+        let plugins = async move { shared.volumes.serve_plugins(shared.devices.handlers()).await };
         tasks.spawn_boxed(shutdown.clone().run_until_cancelled_owned(plugins));
     }
 
@@ -228,7 +230,7 @@ pub(crate) struct Parts {
 }
 
 async fn start_link(
-    config: &Config,
+    config: &NodeConfig,
     tasks: &TaskTracker,
     shutdown: &CancellationToken,
 ) -> Result<(Arc<dyn ApiLink>, mpsc::Receiver<Change>, Policies), Error> {
@@ -239,14 +241,13 @@ async fn start_link(
     let client = Client::for_node(client)?;
     let network = cni::network_config(config);
     if let Some(proxy) = balsa_network::start(&network, &client, tasks, shutdown).await? {
-        config.resources.conntrack.tune().await.map_err(Error::Flag)?;
+        config.proxy_host.conntrack.tune().await.map_err(Error::Flag)?;
         if config.services.proxy_mode == ProxyMode::Ipvs {
-            config.resources.conntrack.tune_ipvs().await;
+            config.proxy_host.conntrack.tune_ipvs().await;
         }
         config
-            .resources
-            .exposure
-            .proxy_ports
+            .proxy_host
+            .ports
             .start(proxy, config.services.proxy_mode, &client, &config.node_name, tasks, shutdown)
             .await?;
     }
@@ -257,29 +258,31 @@ async fn start_link(
 }
 
 async fn start_server(
-    config: &Config,
+    config: &NodeConfig,
     context: Context,
     tasks: &TaskTracker,
     shutdown: &CancellationToken,
 ) -> Result<(), Error> {
-    let pods_api = serve::pods_api::serve(config.root_dir.clone(), context.pods.clone());
-    tasks.spawn_boxed(shutdown.clone().run_until_cancelled_owned(pods_api));
-    let exposure = &config.resources.exposure;
-    if exposure.has_no_server {
+    if let Some(encoder) = config.pod_encoder {
+        let pods_api = serve::pods_api::serve(config.root_dir.clone(), context.pods.clone(), encoder);
+        tasks.spawn_boxed(shutdown.clone().run_until_cancelled_owned(pods_api));
+    }
+    let settings = &config.server;
+    if settings.is_disabled {
         return Ok(());
     }
     let server =
-        Server::bind_with(config.listen, identity(config)?, &exposure.tls, exposure.restrictions, context)
+        Server::listen(config.listen, identity(config)?, &settings.tls, settings.restrictions, context)
             .await?;
     if let Some(serving) = config.serving_rotation() {
         tasks.spawn_boxed(shutdown.clone().run_until_cancelled_owned(serving.run()));
     }
-    tasks.spawn_boxed(server.following_client_ca(exposure.client_ca_file.clone()).run(shutdown.clone()));
+    tasks.spawn_boxed(server.following_client_ca(settings.client_ca_file.clone()).run(shutdown.clone()));
     Ok(())
 }
 
 async fn start_optional(
-    config: &Config,
+    config: &NodeConfig,
     tasks: &TaskTracker,
     shutdown: &CancellationToken,
 ) -> Result<(), Error> {
@@ -291,7 +294,7 @@ async fn start_optional(
             shutdown.clone().run_until_cancelled_owned(serve::healthz::run(listener, serve::healthz::alive)),
         );
     }
-    if config.resources.exposure.makes_util_chains
+    if config.proxy_host.makes_util_chains
         && let Err(error) = balsa_network::firewall::util_chains::ensure().await
     {
         warn!(%error, "the chains of makeIPTablesUtilChains are not complete");
@@ -303,7 +306,7 @@ async fn start_optional(
 }
 
 fn start_static_pods(
-    config: &Config,
+    config: &NodeConfig,
     tasks: &TaskTracker,
     shutdown: &CancellationToken,
 ) -> mpsc::Receiver<Vec<Arc<k8s_openapi::api::core::v1::Pod>>> {
@@ -316,7 +319,7 @@ fn start_static_pods(
 }
 
 pub(crate) fn shared(
-    config: &Config,
+    config: &NodeConfig,
     parts: Parts,
     network_problem: watch::Receiver<Option<String>>,
     runtime_name: &str,
@@ -377,7 +380,7 @@ pub(crate) fn shared(
 }
 
 fn registration(
-    config: &Config,
+    config: &NodeConfig,
     shared: &Shared,
     readiness: watch::Receiver<ready::Readiness>,
     pressure: watch::Receiver<Option<Pressure>>,
@@ -405,7 +408,7 @@ fn registration(
     }
 }
 
-fn identity(config: &Config) -> Result<serve::tls::Identity, serve::Error> {
+fn identity(config: &NodeConfig) -> Result<serve::tls::Identity, serve::Error> {
     let files = match &config.serving_files {
         Some(pair) => pair.clone(),
         None => {

@@ -7,15 +7,17 @@ use tracing::warn;
 
 use crate::cgroup;
 use crate::cni;
-use crate::config::{Config, RuntimeChoice};
+pub use crate::compat::calls::{remove_logs, tear_down as run};
+use crate::config::{NodeConfig, RuntimeChoice};
 use crate::error::Error;
 use crate::host::mounts;
 use crate::runtime::containerd::Containerd;
 use crate::runtime::cri::Cri;
 use crate::runtime::{Runtime, shims};
 
-/// How many sandboxes were removed. The agent itself must have ended before.
-pub async fn run(config: &Config) -> Result<usize, Error> {
+/// Returns the number of removed sandboxes. The agent itself must have ended before.
+#[doc(hidden)]
+pub async fn remove_node(config: &NodeConfig) -> Result<usize, Error> {
     let config = &cni::recalled(config).await;
     crate::host::spare::release_if_full(&config.root_dir).await;
     let mut unused_state = None;
@@ -58,7 +60,7 @@ pub async fn run(config: &Config) -> Result<usize, Error> {
 }
 
 /// What the agent and its containerd mount. Anything else below the node's folder, such as a disk for it, is the operator's.
-fn unmount(config: &Config) -> std::io::Result<()> {
+fn unmount(config: &NodeConfig) -> std::io::Result<()> {
     let paths = config.paths();
     for uid in paths.try_pod_uids()? {
         mounts::unmount_below(&paths.pod(&uid))?;
@@ -71,7 +73,8 @@ fn unmount(config: &Config) -> std::io::Result<()> {
 }
 
 /// The logs of this node's pods. To be called while the folders of the pods are there still, which tell whose they are.
-pub fn remove_logs(config: &Config) {
+#[doc(hidden)]
+pub fn remove_pod_logs(config: &NodeConfig) {
     let paths = config.paths();
     paths.pod_uids().iter().for_each(|uid| paths.remove_logs(uid));
 }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use balsa_nodeagent::config::{POD_LOGS_DIR, RuntimeChoice};
+use balsa_nodeagent::config::{NodeConfig, POD_LOGS_DIR, RuntimeChoice};
 use balsa_nodeagent::remove_tree::remove_tree;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -70,7 +70,7 @@ pub async fn run(args: &Args) -> Result<()> {
         tear_down_node(&layout, &node).await?;
     }
     if args.wipe {
-        balsa_nodeagent::teardown::remove_logs(&node);
+        balsa_nodeagent::teardown::remove_pod_logs(&node);
         wipe(&layout)?;
         if let Some(state) = state.filter(|state| !state.is_sole() && !state.is_removed) {
             println!(
@@ -98,17 +98,16 @@ fn needs_teardown(layout: &Layout) -> Result<bool> {
     Ok(false)
 }
 
-fn node_config(layout: &Layout, state: Option<&State>) -> balsa_nodeagent::Config {
+fn node_config(layout: &Layout, state: Option<&State>) -> NodeConfig {
     let cluster = state.map(|state| state.cluster.clone()).unwrap_or_default();
-    balsa_nodeagent::Config {
-        root_dir: layout.node_dir(),
-        pod_logs_dir: POD_LOGS_DIR.into(),
-        cluster_dns: vec![cluster.dns_address()],
-        ..balsa_nodeagent::Config::in_data_dir(&layout.runtime_dir())
-    }
+    let mut node = NodeConfig::in_data_dir(&layout.runtime_dir());
+    node.root_dir = layout.node_dir();
+    node.pod_logs_dir = POD_LOGS_DIR.into();
+    node.cluster_dns = vec![cluster.dns_address()];
+    node
 }
 
-async fn tear_down_node(layout: &Layout, node: &balsa_nodeagent::Config) -> Result<()> {
+async fn tear_down_node(layout: &Layout, node: &NodeConfig) -> Result<()> {
     // A frozen container would not stop. The other faults go with their pods.
     if let Err(error) = balsa_experiments::executor::recover(&layout.faults_dir()).await {
         eprintln!("cannot end a chaos fault: {error:#}");
@@ -118,8 +117,9 @@ async fn tear_down_node(layout: &Layout, node: &balsa_nodeagent::Config) -> Resu
     let runtimes = external.into_iter().chain([node.runtime.clone()]);
     let mut removed = 0;
     for runtime in runtimes {
-        let node = balsa_nodeagent::Config { runtime, ..node.clone() };
-        let of_runtime = balsa_nodeagent::teardown::run(&node).await;
+        let mut node = node.clone();
+        node.runtime = runtime;
+        let of_runtime = balsa_nodeagent::teardown::remove_node(&node).await;
         removed += of_runtime.context("take the node's containers and network away")?;
     }
     println!("{removed} pods removed");

@@ -9,7 +9,7 @@ use balsa_network::pod_network::cni::folders::{Folders, cni_bin_dir};
 use balsa_network::pod_network::{Error, Mode, file};
 use tokio::fs;
 
-use crate::config::{Config, RuntimeChoice};
+use crate::config::{NodeConfig, RuntimeChoice};
 
 const STOCK_CONF_DIR: &str = "/etc/cni/net.d";
 const STOCK_BIN_DIR: &str = "/opt/cni/bin";
@@ -17,7 +17,7 @@ const STOCK_BIN_DIR: &str = "/opt/cni/bin";
 const LINKS_DIR: &str = "cni-plugins";
 const RECORD_FILE: &str = "cni-folders.json";
 
-pub fn network_config(config: &Config) -> balsa_network::Config {
+pub fn network_config(config: &NodeConfig) -> balsa_network::Config {
     balsa_network::Config {
         args: config.services.clone(),
         node_name: config.node_name.clone(),
@@ -32,7 +32,7 @@ pub fn network_config(config: &Config) -> balsa_network::Config {
 }
 
 /// The runtime of `config` with the folders that the flags choose. They are recorded for [`recalled`].
-pub async fn runtime(config: &Config) -> Result<RuntimeChoice, Error> {
+pub async fn runtime(config: &NodeConfig) -> Result<RuntimeChoice, Error> {
     let (folders, mut runtime) = (folders(config), config.runtime.clone());
     if let RuntimeChoice::Supervised(containerd) = &mut runtime {
         containerd.cni_conf_dir = folders.conf_dir;
@@ -46,7 +46,7 @@ pub async fn runtime(config: &Config) -> Result<RuntimeChoice, Error> {
 }
 
 /// `config` with the folders of the last start. `balsa down` has no flags, and containerd stops no pod without its plugins.
-pub async fn recalled(config: &Config) -> Config {
+pub async fn recalled(config: &NodeConfig) -> NodeConfig {
     let mut config = config.clone();
     if let RuntimeChoice::Supervised(containerd) = &mut config.runtime
         && let Ok(record) = fs::read(containerd.folder.join(RECORD_FILE)).await
@@ -57,7 +57,7 @@ pub async fn recalled(config: &Config) -> Config {
     config
 }
 
-fn folders(config: &Config) -> Folders {
+fn folders(config: &NodeConfig) -> Folders {
     let flags = &config.services;
     let supervised = match &config.runtime {
         RuntimeChoice::Supervised(containerd) => Some(containerd),

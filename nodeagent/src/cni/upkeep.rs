@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::warn;
 
-use crate::config::Config;
+use crate::config::NodeConfig;
 use crate::event::Level;
 use crate::limits;
 use crate::node::ready::Readiness;
@@ -35,7 +35,7 @@ struct Upkeep {
 
 /// Returns the runtime's readiness with the answer to STATUS added.
 pub fn start(
-    config: &Config,
+    config: &NodeConfig,
     shared: &Arc<Shared>,
     of_runtime: watch::Receiver<Readiness>,
     tasks: &TaskTracker,

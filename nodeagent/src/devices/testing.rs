@@ -19,13 +19,14 @@ use super::wire::v1::ContainerResources;
 use super::wire::v1::pod_resources_lister_client::PodResourcesListerClient;
 use super::wire::v1beta1::Empty;
 use crate::api_link::ApiLink;
+use crate::config::NodeConfig;
+use crate::limits;
 use crate::placement::Placement;
 use crate::plugins::registry::Registry;
 use crate::plugins::test_calls::Fault;
 use crate::pod::facts::{self, Pods};
 use crate::runtime::cri;
 use crate::runtime::fake::Fake;
-use crate::{Config, limits};
 
 pub struct Rig {
     folder: tempfile::TempDir,
@@ -62,7 +63,7 @@ impl Rig {
         let is_served =
             |folder| std::os::unix::net::UnixStream::connect(self.path(folder).join("kubelet.sock")).is_ok();
         until(|| !is_served("device-plugins") && !is_served("pod-resources")).await;
-        let config = Config::in_data_dir(self.folder.path());
+        let config = NodeConfig::in_data_dir(self.folder.path());
         let opened =
             Devices::open(config.devices(), self.api.clone(), Arc::new(self.runtime.clone())).await.unwrap();
         let devices = Arc::new(Devices { placement, node_name: Some("here".into()), ..opened });

@@ -5,7 +5,8 @@ use std::path::Path;
 use clap::Parser;
 
 use super::{CpuSet, Machine, Placement, Withheld};
-use crate::{Args, Config, kubelet_config};
+use crate::config::NodeConfig;
+use crate::{Args, kubelet_config};
 
 #[derive(Parser)]
 struct Line {
@@ -46,10 +47,10 @@ fn machine(nodes: u16) -> Machine {
     Machine::read(system.path(), 0).unwrap()
 }
 
-fn from_flags(flags: &str) -> Result<Config, String> {
+fn from_flags(flags: &str) -> Result<NodeConfig, String> {
     let words = ["nodeagent", "--pod-manifest-path=/nowhere"].into_iter().chain(flags.split_whitespace());
     let line = Line::try_parse_from(words).map_err(|error| error.to_string())?;
-    line.args.into_config().map_err(|error| error.to_string())
+    line.args.into_node_config().map_err(|error| error.to_string())
 }
 
 /// Half a CPU and 1 GiB are not allocatable.
@@ -93,8 +94,8 @@ fn fields_and_flags_agree() {
         "topologyManagerPolicy": "best-effort", "topologyManagerScope": "pod",
         "topologyManagerPolicyOptions": { "max-allowable-numa-nodes": "9" },
     });
-    let mut filed = Config::in_data_dir(Path::new("/nowhere"));
-    assert_eq!(kubelet_config::apply_document(document.as_object().unwrap(), &mut filed), [""; 0]);
+    let mut filed = NodeConfig::in_data_dir(Path::new("/nowhere"));
+    assert_eq!(kubelet_config::apply_fields(document.as_object().unwrap(), &mut filed), [""; 0]);
     let flags =
         "--cpu-manager-policy=static --reserved-cpus=0,4 --cpu-manager-policy-options=full-pcpus-only=true
         --cpu-manager-reconcile-period=5s --memory-manager-policy=Static --reserved-memory=1:memory=1Gi

@@ -2,12 +2,12 @@
 
 use tracing::warn;
 
-use crate::config::{Config, RuntimeChoice};
+use crate::config::{NodeConfig, RuntimeChoice};
 use crate::error::Error;
 use crate::runtime::cri::Cri;
 
 /// The configured driver stays if the runtime cannot be asked, as containerd before 2.0.
-pub async fn adopt(mut config: Config) -> Result<Config, Error> {
+pub async fn adopt(mut config: NodeConfig) -> Result<NodeConfig, Error> {
     let RuntimeChoice::Endpoint(endpoint) = &config.runtime else { return Ok(config) };
     let told = Cri::new(endpoint).cgroup_driver().await;
     let told = told.map_err(|source| Error::Runtime { endpoint: endpoint.clone(), source })?;

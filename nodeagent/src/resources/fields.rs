@@ -8,13 +8,13 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::cgroup::cpu_period::CpuPeriod;
-use crate::config::{Config, ResourceSettings};
+use crate::config::{NodeConfig, Protection};
 use crate::host::thresholds::Thresholds;
 use crate::image_gc::Policy;
 
 /// Returns whether the field is one of these. An error does not name the field.
-pub fn apply_field(name: &str, value: &Value, config: &mut Config) -> Result<bool, String> {
-    let ResourceSettings { eviction, image_gc, cgroups, shutdown, .. } = &mut config.resources;
+pub fn apply_field(name: &str, value: &Value, config: &mut NodeConfig) -> Result<bool, String> {
+    let Protection { eviction, image_gc, cgroups, shutdown, .. } = &mut config.resources;
     shutdown.is_configured |= name.starts_with("shutdownGracePeriod");
     cgroups.memory_qos.is_disabled |= name == "featureGates" && value["MemoryQoS"] == false;
     match name {

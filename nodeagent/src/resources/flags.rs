@@ -8,7 +8,7 @@ use balsa_base::flags::duration;
 use serde_json::json;
 
 use super::apply_field;
-use crate::config::Config;
+use crate::config::NodeConfig;
 use crate::error::Error;
 use crate::host::thresholds::Thresholds;
 
@@ -75,7 +75,7 @@ pub struct Flags {
 
 impl Flags {
     /// Runs after the file was applied, and checks the result of both.
-    pub(crate) fn apply(&self, config: &mut Config) -> Result<(), Error> {
+    pub(crate) fn apply(&self, config: &mut NodeConfig) -> Result<(), Error> {
         let settings = &mut config.resources;
         settings.eviction.soft = self.eviction_soft.unwrap_or(settings.eviction.soft);
         settings.image_gc.minimum_age =
@@ -126,10 +126,10 @@ mod tests {
 
     use super::*;
 
-    fn configured(file: &str, line: &str) -> Result<Config, Error> {
-        let mut config = Config::in_data_dir("/nowhere".as_ref());
+    fn configured(file: &str, line: &str) -> Result<NodeConfig, Error> {
+        let mut config = NodeConfig::in_data_dir("/nowhere".as_ref());
         let document = serde_saphyr::from_str(&format!("{{kind: KubeletConfiguration, {file}}}")).unwrap();
-        assert_eq!(crate::kubelet_config::apply_document(&document, &mut config), [""; 0]);
+        assert_eq!(crate::kubelet_config::apply_fields(&document, &mut config), [""; 0]);
         let command = Flags::augment_args(clap::Command::new("agent").no_binary_name(true));
         let matches = command.try_get_matches_from(line.split_whitespace()).unwrap();
         Flags::from_arg_matches(&matches).unwrap().apply(&mut config)?;

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use super::allocatable;
 use crate::admission::Ledger;
 use crate::cgroup;
-use crate::config::Config;
+use crate::config::NodeConfig;
 use crate::error::Error;
 use crate::eviction::storage_limits;
 use crate::host::capacity::Capacity;
@@ -20,7 +20,7 @@ use crate::shutdown::{DelayFile, Inhibitor};
 use crate::worker::task::Shared;
 
 /// Refuses reservations that leave nothing for pods.
-pub fn check_capacity(config: &Config) -> Result<(), Error> {
+pub fn check_capacity(config: &NodeConfig) -> Result<(), Error> {
     let (capacity, cgroups) = (Capacity::read(&config.root_dir, config.max_pods), &config.resources.cgroups);
     let resources = [
         ("cpu", config.reserved.cpu_millis > capacity.cpu_millis),
@@ -37,7 +37,7 @@ pub fn check_capacity(config: &Config) -> Result<(), Error> {
 
 /// Returns the tasks, which run until they are dropped, and the node's readiness, which a shutdown ends.
 pub fn start(
-    config: &Config,
+    config: &NodeConfig,
     shared: &Arc<Shared>,
     ledger: Ledger,
     pods: &watch::Receiver<Pods>,
@@ -66,7 +66,7 @@ pub fn start(
 }
 
 /// For `balsa down`, after the pods have ended.
-pub async fn remove(config: &Config) {
+pub async fn remove(config: &NodeConfig) {
     cgroup::root::remove(&config.paths()).await;
     DelayFile::of(&config.root_dir).remove().await;
 }

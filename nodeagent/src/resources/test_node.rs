@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use crate::admission::Ledger;
 use crate::api_link::Offline;
 use crate::cgroup::Hierarchy;
-use crate::config::Config;
+use crate::config::NodeConfig;
 use crate::pod::facts::{self, Pods};
 use crate::runtime::fake::Fake;
 use crate::worker::dispatch::{Dispatch, Sources};
@@ -20,7 +20,7 @@ use crate::worker::task::Shared;
 use crate::{event, run};
 
 pub struct TestNode {
-    pub config: Config,
+    pub config: NodeConfig,
     pub runtime: Fake,
     pub shared: Arc<Shared>,
     pub ledger: Ledger,
@@ -39,7 +39,7 @@ pub fn pod(name: &str, mut spec: Value) -> Arc<Pod> {
 impl TestNode {
     pub fn new() -> Self {
         let (folder, runtime, link) = (tempfile::tempdir().unwrap(), Fake::default(), Arc::new(Offline));
-        let config = Config::in_data_dir(folder.path());
+        let config = NodeConfig::in_data_dir(folder.path());
         let (events, statuses) = (event::recorder(link.clone(), "node").0, status_writer(link.clone()).0);
         let devices =
             crate::devices::Devices::new(config.paths(), link.clone(), Arc::new(runtime.clone())).into();

@@ -83,12 +83,8 @@ pub struct Server {
 }
 
 impl Server {
-    /// Binds now, so that a taken port is told at start.
-    pub async fn bind(address: SocketAddr, identity: tls::Identity, context: Context) -> Result<Self, Error> {
-        Self::bind_with(address, identity, &TlsChoice::default(), Restrictions::default(), context).await
-    }
-
-    pub(crate) async fn bind_with(
+    /// Binds now, so that a taken port is reported at the start.
+    pub(crate) async fn listen(
         address: SocketAddr,
         identity: tls::Identity,
         policy: &TlsChoice,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use futures::stream::{self, BoxStream, StreamExt};
 use k8s_openapi::api::core::v1::Pod;
@@ -19,18 +19,10 @@ mod wire {
     tonic::include_proto!("v1alpha1");
 }
 
-type Encoder = fn(&Pod) -> Option<Vec<u8>>;
+pub type Encoder = fn(&Pod) -> Option<Vec<u8>>;
 type ByUid = BTreeMap<String, Arc<Pod>>;
 
-static ENCODER: OnceLock<Encoder> = OnceLock::new();
-
-/// Makes node agents of this process serve the pods API. It needs Kubernetes' protobuf tables, which this crate does not have.
-pub fn enable_pods_api(to_protobuf: Encoder) {
-    ENCODER.get_or_init(|| to_protobuf);
-}
-
-pub(crate) async fn serve(root_dir: PathBuf, pods: watch::Receiver<Pods>) {
-    let Some(&encoder) = ENCODER.get() else { return };
+pub(crate) async fn serve(root_dir: PathBuf, pods: watch::Receiver<Pods>, encoder: Encoder) {
     let routes = Routes::new(PodsServer::new(Server { pods, encoder }));
     socket::serve_as(&root_dir.join(stock_path::PODS_API), "pods-api.sock", routes).await;
 }

@@ -12,6 +12,8 @@ use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
+pub use crate::compat::calls::server_config;
+
 pub use crate::error::serve::TlsError as Error;
 
 #[derive(Clone)]
@@ -90,11 +92,7 @@ fn write(folder: &Path, path: &Path, content: &[u8]) -> Result<(), Error> {
     file.write_all(content).map_err(failed)
 }
 
-pub fn server_config(identity: &Identity) -> Result<rustls::ServerConfig, Error> {
-    restricted_config(identity, &TlsChoice::default())
-}
-
-pub(super) fn restricted_config(
+pub(crate) fn restricted_config(
     identity: &Identity,
     policy: &TlsChoice,
 ) -> Result<rustls::ServerConfig, Error> {

@@ -136,13 +136,8 @@ impl Volumes {
         }
     }
 
-    /// Registers CSI drivers and serves the local provisioner. Never returns.
-    pub async fn run(&self) {
-        self.run_with(Vec::new()).await;
-    }
-
-    /// Also registers the plugins of these other types.
-    pub(crate) async fn run_with(&self, others: Vec<&dyn Handler>) {
+    /// Registers CSI drivers and the plugins of the other types, and serves the local provisioner. Never returns.
+    pub(crate) async fn serve_plugins(&self, others: Vec<&dyn Handler>) {
         let registry = self.registry(others);
         futures::join!(registry.run(), csi::report::run(self), provisioned::run(self));
     }

@@ -8,6 +8,7 @@ use balsa_apiserver::pki;
 use balsa_controllers::cloud::CloudArgs;
 use balsa_controllers::run::LeaderElection;
 use balsa_controllers::{ControllersArgs, ControllersConfig, SchedulerArgs, SchedulerConfig};
+use balsa_nodeagent::config::NodeConfig;
 use balsa_store::config::parse_urls;
 use clap::{Args, FromArgMatches};
 
@@ -15,6 +16,7 @@ use crate::cluster::machines::leaves::{CLOUD_COMPONENT, INGRESS};
 use crate::cluster::machines::{Role, StoreClient};
 use crate::cluster::monitoring::STORE_METRICS_PORT;
 use crate::cluster::settings::Settings;
+use crate::components::node;
 use crate::host::part::Part;
 
 /// This many machines can join at once, and a join that was given up does not block the next.
@@ -76,12 +78,9 @@ pub fn scheduler(settings: &Settings) -> Result<SchedulerConfig> {
     Ok(config)
 }
 
-pub fn nodeagent(settings: &Settings) -> Result<balsa_nodeagent::Config> {
-    Line::of(settings, Part::NodeAgent)
-        .parse::<balsa_nodeagent::Args>()?
-        .into_config()
-        .map(balsa_nodeagent::Config::with_graceful_shutdown)
-        .context("settings of the node agent")
+pub fn nodeagent(settings: &Settings) -> Result<NodeConfig> {
+    let args = Line::of(settings, Part::NodeAgent).parse()?;
+    Ok(node::config(args).context("settings of the node agent")?.with_graceful_shutdown())
 }
 
 pub fn ingress(settings: &Settings) -> Result<balsa_ingress::Args> {

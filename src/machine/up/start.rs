@@ -64,7 +64,7 @@ async fn start(settings: &Arc<Settings>, parts: &mut Parts) -> Result<()> {
             if settings.state.cluster.exposes_metrics {
                 balsa_base::task::spawn(balsa_network::metrics_port::serve(place.address));
             }
-            parts.start(Part::NodeAgent, |ready, token| balsa_nodeagent::run(config, ready, token));
+            parts.start(Part::NodeAgent, |ready, token| balsa_nodeagent::run::run_node(config, ready, token));
         }
     }
     if settings.runs(Part::Store) {

@@ -14,7 +14,7 @@ use serde_json::{Value, from_value, json};
 use super::records::Records;
 use super::{Access, Grant, Policy};
 use crate::api_link::ApiLink;
-use crate::config::Config;
+use crate::config::NodeConfig;
 use crate::runtime::Runtime;
 use crate::runtime::fake::Fake;
 use crate::worker::image::Images;
@@ -45,8 +45,8 @@ struct Node {
 
 fn configured(mut fields: Value) -> Result<Policy, String> {
     fields["kind"] = json!("KubeletConfiguration");
-    let mut config = Config::in_data_dir("/nowhere".as_ref());
-    let mistakes = kubelet_config::apply_document(fields.as_object().unwrap(), &mut config);
+    let mut config = NodeConfig::in_data_dir("/nowhere".as_ref());
+    let mistakes = kubelet_config::apply_fields(fields.as_object().unwrap(), &mut config);
     if mistakes.is_empty() { Ok(config.pods.image_access) } else { Err(mistakes.join("\n")) }
 }
 

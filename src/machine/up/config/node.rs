@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
+use balsa_nodeagent::config::NodeConfig;
 use balsa_nodeagent::config_file::{Document, is_default};
-use balsa_nodeagent::{Config, kubelet_config};
+use balsa_nodeagent::kubelet_config;
 use serde_json::{Value, json};
 
 use super::{Layer, Remarks};
@@ -24,9 +25,10 @@ const OF_AGENT: [(&str, &str); 5] = [
 ];
 
 pub fn layer(path: &Path, document: &Document, remarks: &mut Remarks) -> Layer {
+    let mut trial = NodeConfig::in_data_dir(Path::new("/"));
     // `up` always gives the agent the cluster's CA.
-    let mut trial = Config { client_ca_pem: Some(Vec::new()), ..Config::in_data_dir(Path::new("/")) };
-    remarks.mistakes.extend(kubelet_config::apply_document(document, &mut trial));
+    trial.client_ca_pem = Some(Vec::new());
+    remarks.mistakes.extend(kubelet_config::apply_fields(document, &mut trial));
     if !path.is_file() {
         remarks.mistakes.push("the node agent reads this file again: give a file, not a pipe".to_owned());
     }

@@ -16,6 +16,7 @@ use tokio_util::sync::CancellationToken;
 use super::{READY, STARTED};
 use crate::cli::logging::{self, Format};
 use crate::cluster::settings::Settings;
+use crate::components::node;
 use crate::host::lock::lock_with_pid;
 
 // The hidden flags with which `balsa up` starts its node agent.
@@ -83,7 +84,10 @@ impl Supervision {
             anyhow::Ok(())
         };
         let run = async {
-            anyhow::Ok(balsa_nodeagent::run(args.into_config()?.with_graceful_shutdown(), ready, stop).await?)
+            anyhow::Ok(
+                balsa_nodeagent::run::run_node(node::config(args)?.with_graceful_shutdown(), ready, stop)
+                    .await?,
+            )
         };
         tokio::try_join!(run, report).map(drop)
     }
