@@ -1,10 +1,17 @@
 //! Re-exports the paths that released programs import.
 
+pub(crate) mod calls;
 pub(crate) mod encoding;
 mod plugin;
 
 pub use balsa_kinds::{custom, warnings};
 pub use balsa_schema::{self as schema, error, protobuf};
+
+// `TokenKeys` and `CachedObject` were released with these traits, which their private fields no longer imply.
+impl std::panic::UnwindSafe for crate::authn::TokenKeys {}
+impl std::panic::RefUnwindSafe for crate::authn::TokenKeys {}
+impl std::panic::UnwindSafe for crate::cache::kept_item::KeptItem {}
+impl std::panic::RefUnwindSafe for crate::cache::kept_item::KeptItem {}
 
 pub mod cel {
     pub use balsa_cel::*;

@@ -37,7 +37,7 @@ use crate::registry::{self, Registry};
 use crate::scrape::Metrics;
 use crate::server::front::Front;
 use crate::server::serve::serve;
-use crate::server::tls::{TlsError, server_config_with};
+use crate::server::tls::{TlsError, secure_port_config};
 use crate::standalone::Standalone;
 use crate::storage::{Compactor, ConnectError, Store};
 use crate::trace::Tracer;
@@ -131,7 +131,7 @@ async fn run_server(
     let etcd_servers = config.etcd_servers.take();
     let (api, files) = api(config, auditor, store.clone(), cache.clone())?;
     let acceptor =
-        TlsAcceptor::from(server_config_with(serving, &port_flags, api.authenticator.tls_verifier())?);
+        TlsAcceptor::from(secure_port_config(serving, &port_flags, api.authenticator.tls_verifier())?);
 
     let mut tasks = JoinSet::new();
     let shutdown = CancellationToken::new();

@@ -21,7 +21,9 @@ const FIXED: [&str; 3] = ["etcd-servers", "cert-dir", "client-ca-file"];
 /// `extra` has flags for the API server, without dashes.
 pub async fn start(layout: &Layout, extra: &[String], has_nodes: bool, parts: &mut Parts) -> Result<()> {
     let store = store(layout)?;
-    parts.start(Part::Store, |ready, stop| balsa_store::run(store, ready, stop));
+    parts.start(Part::Store, |ready, stop| {
+        balsa_store::run::run_member(balsa_store::config::Settings::new(store), ready, stop)
+    });
     let reserved = reserve_port().context("find a free port on loopback")?;
     let mut apiserver = apiserver(layout, reserved.local_addr()?.port(), extra, has_nodes)?;
     apiserver.extension = has_nodes.then(|| Arc::new(super::nodes::MetricsApi) as _);

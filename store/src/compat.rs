@@ -1,7 +1,13 @@
 //! Keeps the Rust paths of earlier releases.
 
+pub(crate) mod calls;
 pub(crate) mod catch_up;
 mod commands;
+pub(crate) mod globals;
+
+// It was released with these traits, which its private fields no longer imply.
+impl std::panic::UnwindSafe for crate::consensus::state_machine::StateMachine {}
+impl std::panic::RefUnwindSafe for crate::consensus::state_machine::StateMachine {}
 
 pub mod status {
     pub use crate::context::{CLUSTER_VERSION, MemberContext as Identity, SERVER_VERSION};

@@ -60,8 +60,8 @@ pub mod snapshot_file;
 pub mod watch;
 
 pub use args::Args;
+pub use compat::calls::run;
 pub use compat::{server, status};
 pub use config::Config;
 pub use error::Error;
 pub use member::StartError;
-pub use run::run;

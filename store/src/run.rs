@@ -10,6 +10,7 @@ use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
+pub use crate::compat::calls::run;
 use crate::config::{Config, Settings};
 use crate::consensus::raft_thread::RaftThread;
 use crate::consensus::wal::HostDisk;
@@ -27,21 +28,12 @@ use crate::repair;
 /// How long the last readers may keep a database open after the stop.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Runs a member until `shutdown`. `ready` fires once it serves clients.
+/// Runs a member until `shutdown`. `ready` fires once it serves clients, but not again after a repair.
 ///
 /// The box makes this crate compile the whole server, once and optimised. The code of an `async fn` is compiled by each crate that
 /// awaits it, at that crate's level.
-pub fn run(
-    config: Config,
-    ready: oneshot::Sender<()>,
-    shutdown: CancellationToken,
-) -> BoxFuture<'static, Result<(), StartError>> {
-    run_with(config.into(), ready, shutdown)
-}
-
-/// Like [`run`]. `ready` does not fire again after a repair.
 #[doc(hidden)]
-pub fn run_with(
+pub fn run_member(
     settings: Settings,
     ready: oneshot::Sender<()>,
     shutdown: CancellationToken,
@@ -71,7 +63,7 @@ async fn run_and_repair(
     settings.config = with_certificates(settings.config)?;
     let mut ready = Some(ready);
     // A repair fails once the directory was set aside a few times.
-    while let Err(error) = run_member(&settings, &mut ready, &shutdown).await {
+    while let Err(error) = run_once(&settings, &mut ready, &shutdown).await {
         if !settings.auto_repair || !may_repair(&settings.config, &error) {
             return Err(error);
         }
@@ -103,7 +95,7 @@ fn may_repair(config: &Config, error: &StartError) -> bool {
     }
 }
 
-async fn run_member(
+async fn run_once(
     settings: &Settings,
     ready: &mut Option<oneshot::Sender<()>>,
     shutdown: &CancellationToken,
@@ -114,7 +106,7 @@ async fn run_member(
     forced::refuse_repetition(config, &connector).await?;
     let raft_thread = RaftThread::start().map_err(StartError::RaftThread)?;
     let mut ports = Ports::bind(config).await?;
-    let member = Member::start_with(settings, ids, Ground::machine(config)?, &raft_thread).await?;
+    let member = Member::launch(settings, ids, Ground::machine(config)?, &raft_thread).await?;
     mark_started(config, ids)?;
     let early = member.serve_early(&mut ports, &raft_thread);
     let (serves, is_serving) = oneshot::channel();

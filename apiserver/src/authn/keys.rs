@@ -1,7 +1,6 @@
 //! The keys of service account tokens: one signs, all verify. EC P-256 (ES256), P-384 (ES384) or RSA (RS256).
 
 use std::collections::HashMap;
-use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use base64::Engine;
@@ -26,8 +25,8 @@ pub enum KeyError {
 pub struct TokenKeys {
     pub(super) signing: SigningKey,
     pub(super) verifying: Vec<VerifyingKey>,
-    /// By the digest of the token. The wrapper keeps this type unwind-safe, as it was released.
-    pub(super) verified: AssertUnwindSafe<Mutex<HashMap<[u8; 32], Arc<Claims>>>>,
+    /// By the digest of the token.
+    pub(super) verified: Mutex<HashMap<[u8; 32], Arc<Claims>>>,
 }
 
 pub(super) struct SigningKey {

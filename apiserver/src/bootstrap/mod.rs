@@ -113,7 +113,7 @@ async fn make_all(api: &Api, facts: &Facts) -> Result<(), ApiError> {
         ensure(api, &target("scheduling.k8s.io", "v1", "priorityclasses", "", &name)?, class).await?;
     }
     flow_control::ensure_all(api).await?;
-    let roles = rbac::objects_with(api.features).into_iter().map(|object| {
+    let roles = rbac::roles_and_bindings(api.features).into_iter().map(|object| {
         async move {
             let place =
                 target("rbac.authorization.k8s.io", "v1", object.plural, &object.namespace, &object.name)?;

@@ -12,12 +12,12 @@ static ROOM: Semaphore = Semaphore::const_new(KEPT_ITEM_BYTES);
 #[derive(Debug)]
 pub(crate) struct KeptItem {
     pub bytes: Box<[u8]>,
-    _room: std::panic::AssertUnwindSafe<SemaphorePermit<'static>>,
+    _room: SemaphorePermit<'static>,
 }
 
 impl KeptItem {
     pub fn new(bytes: &[u8]) -> Option<Arc<Self>> {
         let room = ROOM.try_acquire_many(bytes.len().try_into().ok()?).ok()?;
-        Some(Arc::new(Self { bytes: bytes.into(), _room: std::panic::AssertUnwindSafe(room) }))
+        Some(Arc::new(Self { bytes: bytes.into(), _room: room }))
     }
 }

@@ -123,12 +123,7 @@ pub struct Pki {
 }
 
 impl Pki {
-    /// Loads `directory`, creating or reissuing what is missing.
-    pub fn ensure(directory: &Path, options: &PkiOptions) -> Result<Self, PkiError> {
-        Self::ensure_with_lifetime(directory, options, DEFAULT_LIFETIME)
-    }
-
-    /// Like [`Pki::ensure`]; every leaf that is issued from now on lasts for `lifetime`.
+    /// Loads `directory`, and creates or reissues missing files. Every leaf that is issued from now on lasts for `lifetime`.
     pub fn ensure_with_lifetime(
         directory: &Path,
         options: &PkiOptions,

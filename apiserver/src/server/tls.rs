@@ -12,6 +12,7 @@ use balsa_base::tls_choice::Unsupported;
 use rustls::ServerConfig;
 use rustls::server::danger::ClientCertVerifier;
 
+pub use crate::compat::calls::server_config;
 use crate::pki::ServingFiles;
 
 #[derive(Debug, thiserror::Error)]
@@ -26,11 +27,7 @@ pub enum TlsError {
     Choice(#[from] rustls::Error),
 }
 
-pub fn server_config(files: ServingFiles, flags: &ServingFlags) -> Result<Arc<ServerConfig>, TlsError> {
-    server_config_with(files, flags, crate::authn::request_client_certificate())
-}
-
-pub(crate) fn server_config_with(
+pub(crate) fn secure_port_config(
     files: ServingFiles,
     flags: &ServingFlags,
     clients: Arc<dyn ClientCertVerifier>,

@@ -177,8 +177,8 @@ async fn live(identity: Identity, ground: Ground, seat: Arc<Mutex<Seat>>) {
 /// What [`balsa_store::run()`] does, without ports. Returns why it ended.
 async fn run(identity: &Identity, ground: Ground, seat: &Mutex<Seat>) -> String {
     let Identity { config, ids } = identity;
-    let settings = Settings { scrub_interval: SCRUB_INTERVAL, ..config.clone().into() };
-    let member = match Member::start_with(&settings, *ids, ground, &RaftThread::here()).await {
+    let settings = Settings { scrub_interval: SCRUB_INTERVAL, ..Settings::new(config.clone()) };
+    let member = match Member::launch(&settings, *ids, ground, &RaftThread::here()).await {
         Ok(member) => member,
         Err(error) => return with_causes(&error),
     };

@@ -68,7 +68,14 @@ async fn serve_and_read(settings: &Settings) -> Result<usize> {
     let (store, apiserver) = (flags::store(settings)?, flags::apiserver(settings)?);
     let start_apiserver = |ready, stop| balsa_apiserver::run(apiserver, ready, stop);
     let read = with_server("the API server", start_apiserver, read_all(&settings.layout));
-    with_server("the store", |ready, stop| balsa_store::run(store.config, ready, stop), read).await
+    with_server(
+        "the store",
+        |ready, stop| {
+            balsa_store::run::run_member(balsa_store::config::Settings::new(store.config), ready, stop)
+        },
+        read,
+    )
+    .await
 }
 
 /// Returns the number of objects.

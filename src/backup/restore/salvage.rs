@@ -38,7 +38,9 @@ pub fn save_snapshot(layout: &Layout) -> Result<()> {
     };
     sandbox.run(async move || {
         let member = Endpoint::from_shared(clients.to_string())?.connect_lazy();
-        let start = |ready, stop| balsa_store::run(config, ready, stop);
+        let start = |ready, stop| {
+            balsa_store::run::run_member(balsa_store::config::Settings::new(config), ready, stop)
+        };
         let snapshot =
             with_server("the store", start, take::snapshot(member, &dir, Default::default())).await?;
         let draft = dir.join("snapshot.db");

@@ -35,5 +35,5 @@ pub async fn run(flags: Flags, ready: oneshot::Sender<()>, stop: CancellationTok
         };
         found.context("find the members through --discovery-endpoints")?;
     }
-    Ok(balsa_store::run::run_with(settings, ready, stop).await?)
+    Ok(balsa_store::run::run_member(settings, ready, stop).await?)
 }

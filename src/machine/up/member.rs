@@ -79,7 +79,7 @@ async fn serve(
 ) -> Result<Ending> {
     let (ready, is_ready) = oneshot::channel();
     let token = stop.child_token();
-    let mut member = balsa_store::run::run_with(flags::store(settings)?, ready, token.clone());
+    let mut member = balsa_store::run::run_member(flags::store(settings)?, ready, token.clone());
     let work = async {
         is_ready.await.ok()?;
         Some(work.await)

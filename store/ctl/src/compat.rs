@@ -7,3 +7,8 @@ pub mod watch_interactive {
 pub(crate) mod member {
     pub use crate::connect::members as list;
 }
+
+/// Runs the whole program, and decodes only JSON values.
+pub fn main() -> std::process::ExitCode {
+    crate::main_with(|_| None)
+}

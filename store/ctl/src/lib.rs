@@ -69,7 +69,7 @@ use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{FromArgMatches, Parser};
 
-pub use compat::watch_interactive;
+pub use compat::{main, watch_interactive};
 pub use display::{Answer, Display};
 pub use failure::Failure;
 pub use flags::Flags;
@@ -103,11 +103,6 @@ enum Subcommand {
 /// The command line, for man pages and shell completion.
 pub fn command() -> clap::Command {
     go_flags::command::<Cli>()
-}
-
-/// The whole program, decoding JSON values only.
-pub fn main() -> ExitCode {
-    main_with(|_| None)
 }
 
 /// The whole program, with `decoder` for values that are not JSON.

@@ -26,7 +26,7 @@ impl Flags {
     }
 
     pub fn into_settings(self) -> Result<Settings, ConfigError> {
-        let defaults = Settings::from(self.member.into_config()?);
+        let defaults = Settings::new(self.member.into_config()?);
         let CheckFlags { auto_repair, scrub_interval, hash_compactions, reconfig_settle_time } = self.checks;
         let compaction_pace = CompactionPace {
             step_records: self.compaction.batch_limit.filter(|records| *records > 0),

@@ -3,11 +3,7 @@
 use std::time::Duration;
 
 use super::{Config, Url};
-use crate::host::etcd_name;
 use crate::limits::SCRUB_DEFAULT_INTERVAL;
-
-/// etcd's `HealthInterval`.
-const ETCD_SETTLE_TIME: Duration = Duration::from_secs(5);
 
 /// The fields are described by the flags of their names.
 #[derive(Debug, Clone)]
@@ -29,15 +25,16 @@ pub struct CompactionPace {
     pub shortest_pause: Option<Duration>,
 }
 
-impl From<Config> for Settings {
-    fn from(config: Config) -> Settings {
+impl Settings {
+    /// All other settings get their defaults.
+    pub fn new(config: Config) -> Settings {
         Settings {
             config,
             auto_repair: false,
             scrub_interval: SCRUB_DEFAULT_INTERVAL,
-            hash_compactions: etcd_name::is_adopted(),
+            hash_compactions: false,
             compaction_pace: CompactionPace::default(),
-            reconfig_settle_time: if etcd_name::is_adopted() { ETCD_SETTLE_TIME } else { Duration::ZERO },
+            reconfig_settle_time: Duration::ZERO,
             known_peers: Vec::new(),
         }
     }

@@ -3,7 +3,6 @@
 //! Invariant: an entry is purged from the log only after a state that includes it is synced (`build_snapshot`).
 
 use std::io;
-use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -31,8 +30,7 @@ pub struct StateMachine {
     allows_gaps: bool,
     /// An apply that takes longer than this is logged and counted.
     slow: Option<(Duration, Counter)>,
-    /// The wrapper keeps this type unwind-safe, as it was released.
-    confirmations: AssertUnwindSafe<Confirmations>,
+    confirmations: Confirmations,
 }
 
 /// Records the applied position. The files are made later, on demand.
@@ -52,7 +50,7 @@ impl StateMachine {
             built: false,
             allows_gaps: true,
             slow: None,
-            confirmations: AssertUnwindSafe::default(),
+            confirmations: Confirmations::default(),
         }
     }
 
@@ -62,7 +60,7 @@ impl StateMachine {
     }
 
     pub(super) fn noting_commits(self, confirmations: Confirmations) -> Self {
-        Self { confirmations: AssertUnwindSafe(confirmations), ..self }
+        Self { confirmations, ..self }
     }
 
     pub(super) fn without_gaps(self) -> Self {

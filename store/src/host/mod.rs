@@ -12,13 +12,14 @@
 //! anything that changes what it does. (Keys, salts and certificates are another matter: they must not be predictable.)
 
 mod chance;
-pub mod etcd_name;
 mod pace;
 mod simulated;
 mod threads;
 pub mod watch;
 
 use std::time::SystemTime;
+
+pub use crate::compat::globals::etcd_name;
 
 pub use chance::{Chance, chance};
 pub use pace::Pace;

@@ -81,17 +81,8 @@ impl Ground {
 }
 
 impl Member {
-    pub async fn start(
-        config: &Config,
-        ids: (u64, u64),
-        ground: Ground,
-        raft_thread: &RaftThread,
-    ) -> Result<Member, StartError> {
-        Member::start_with(&config.clone().into(), ids, ground, raft_thread).await
-    }
-
     #[doc(hidden)]
-    pub async fn start_with(
+    pub async fn launch(
         settings: &config::Settings,
         (cluster_id, member_id): (u64, u64),
         ground: Ground,

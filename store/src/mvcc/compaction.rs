@@ -13,8 +13,8 @@
 //! tried again after a pause. Apply never depends on how far the removal is.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::sync::mpsc::{self, error::TryRecvError};
@@ -27,6 +27,7 @@ use super::load::{self, COMPACT_FINISHED, COMPACT_REACHED};
 use super::read::{corrupt, log_record};
 use super::{Mvcc, times};
 use crate::backend::{Backend, BackendError, Column, Cursor, View, WriteBatch};
+pub use crate::compat::globals::set_pace;
 use crate::failpoint::{self, Point};
 use crate::host::{self, Thread};
 use crate::limits::{
@@ -34,21 +35,6 @@ use crate::limits::{
     COMPACTION_STEP_RECORDS, STEPS_BEFORE_SEEK,
 };
 use crate::revision::Revision;
-
-static PACE: OnceLock<(usize, Duration)> = OnceLock::new();
-
-/// Sets the records of a step and the shortest pause for the members of this process that have no flags for them. Zero keeps a default.
-pub fn set_pace(records: usize, pause: Duration) {
-    PACE.get_or_init(|| (records, pause));
-}
-
-fn step_records() -> usize {
-    PACE.get().map(|pace| pace.0).filter(|records| *records > 0).unwrap_or(COMPACTION_STEP_RECORDS)
-}
-
-fn shortest_pause() -> Duration {
-    PACE.get().map_or(Duration::ZERO, |pace| pace.1)
-}
 
 /// One removal under way.
 #[derive(Debug, Clone)]
@@ -113,7 +99,14 @@ impl Compaction {
     /// Like [`Self::resume`], but ignores the progress of an earlier process.
     pub fn new(finished: i64, target: i64) -> Self {
         let place = Place::Log(Revision::new(finished.clamp(0, target.max(0)), 0));
-        Self { finished, target, place, step_records: step_records(), removed: 0, known: Known::default() }
+        Self {
+            finished,
+            target,
+            place,
+            step_records: COMPACTION_STEP_RECORDS,
+            removed: 0,
+            known: Known::default(),
+        }
     }
 
     /// From the last finished compaction (the delete kept at exactly that revision goes now) to `target`, or from where an
@@ -127,7 +120,7 @@ impl Compaction {
             finished,
             target,
             place,
-            step_records: step_records(),
+            step_records: COMPACTION_STEP_RECORDS,
             removed: 0,
             known: Known::default(),
         })
@@ -360,12 +353,12 @@ async fn remove(job: &Job, mvcc: &Mvcc, stop: &AtomicBool) -> Result<bool, Backe
     let mut compaction = Compaction::resume(&*job.backend, job.finished, job.target)?;
     // A compaction that a start resumes begins before the pace is set.
     let pace = || mvcc.shared.compaction_pace.get().copied().unwrap_or_default();
-    compaction.step_records = pace().step_records.unwrap_or_else(step_records);
+    compaction.step_records = pace().step_records.unwrap_or(COMPACTION_STEP_RECORDS);
     failpoint::pass(Point::CompactionBeforeFirstStep);
     while let Some(worked) = timed_step(&mut compaction, &*job.backend, counts)? {
         failpoint::pass(Point::CompactionAfterStep);
-        compaction.step_records = pace().step_records.unwrap_or_else(step_records);
-        let rest = pace().shortest_pause.unwrap_or_else(shortest_pause).max(worked);
+        compaction.step_records = pace().step_records.unwrap_or(COMPACTION_STEP_RECORDS);
+        let rest = pace().shortest_pause.unwrap_or_default().max(worked);
         if !sleep_unless_stopped(pause(started.elapsed(), rest), stop).await {
             return Ok(false);
         }

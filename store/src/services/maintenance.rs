@@ -127,12 +127,8 @@ impl Maintenance for MaintenanceService {
     async fn snapshot(&self, request: Request<SnapshotRequest>) -> Answer<Self::SnapshotStream> {
         let history = request.metadata().get(history::METADATA);
         let content = if history.is_some() { Content::StateAndHistory } else { Content::State };
-        let snapshots = snapshot::stream_with(
-            self.context.clone(),
-            self.snapshots.clone(),
-            content,
-            self.shutdown.clone(),
-        );
+        let snapshots =
+            snapshot::messages(self.context.clone(), self.snapshots.clone(), content, self.shutdown.clone());
         let mut response = Response::<Self::SnapshotStream>::new(Box::pin(snapshots));
         if let Some(value) = history {
             response.metadata_mut().insert(history::METADATA, value.clone());

@@ -17,6 +17,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
+pub use crate::compat::calls::stream;
 use crate::consensus::snapshot::SnapshotRoot;
 use crate::context::{MemberContext, STORAGE_VERSION};
 use crate::error::Error;
@@ -29,16 +30,8 @@ use crate::snapshot_file::{FileError, export};
 
 type Chunks = mpsc::Sender<Result<SnapshotResponse, Status>>;
 
-/// The messages of one snapshot. Stops early at `shutdown`.
-pub fn stream(
-    context: MemberContext,
-    files: SnapshotRoot,
-    shutdown: CancellationToken,
-) -> impl Stream<Item = Result<SnapshotResponse, Status>> + Send + 'static {
-    stream_with(context, files, Content::State, shutdown)
-}
-
-pub(crate) fn stream_with(
+/// Returns the messages of one snapshot. They stop early at `shutdown`.
+pub(crate) fn messages(
     context: MemberContext,
     files: SnapshotRoot,
     content: Content,
@@ -88,7 +81,7 @@ fn build(
     context.mvcc.version().backend.view(&mut |view| {
         let out = BufWriter::with_capacity(SNAPSHOT_CHUNK_BYTES, &mut file);
         outcome = SortedValues::of(view, &mut runs, &wanted)
-            .and_then(|values| export::export_with(view, values, out, content, &wanted));
+            .and_then(|values| export::write_file(view, values, out, content, &wanted));
     })?;
     outcome.map(|total_bytes| (file, total_bytes))
 }

@@ -12,6 +12,7 @@ use super::sorted_values::SortedValues;
 use super::{BoltWriter, FileError, copied};
 use crate::backend::{Column, View};
 use crate::cluster::MemberTable;
+pub use crate::compat::calls::export;
 use crate::consensus::stored;
 use crate::context::STORAGE_VERSION;
 use crate::lease::Terms;
@@ -23,18 +24,14 @@ use crate::revision::Revision;
 /// Changes between two checks that the client still waits for the file.
 const CHANGES_PER_LOOK: usize = 1024;
 
-/// Writes the file to the beginning of `out`; how many bytes it has. Gives up once `wanted` says no.
-pub fn export<W: Write + Seek>(view: &dyn View, out: W, wanted: impl Fn() -> bool) -> Result<u64, FileError> {
-    export_with(view, SortedValues::default(), out, Content::State, wanted)
-}
-
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Content {
     State,
     StateAndHistory,
 }
 
-pub(crate) fn export_with<W: Write + Seek>(
+/// Writes the file to the beginning of `out`, and returns its size. It gives up once `wanted` returns false.
+pub(crate) fn write_file<W: Write + Seek>(
     view: &dyn View,
     values: SortedValues<'_>,
     out: W,

@@ -15,6 +15,7 @@ use serde_json::{Map, Value, json};
 use self::parse::{Binding, Policy, Role};
 use super::coverage::missing;
 use super::rule::Rule;
+pub use crate::compat::calls::{objects, objects_with};
 
 const API_VERSION: &str = "rbac.authorization.k8s.io/v1";
 const API_GROUP: &str = "rbac.authorization.k8s.io";
@@ -33,13 +34,8 @@ pub struct BootstrapObject {
     pub object: Value,
 }
 
-/// Roles first, so that no binding ever refers to a missing one.
-pub fn objects() -> Vec<BootstrapObject> {
-    objects_with(Features::default())
-}
-
-/// As [`objects`], with the roles and rules of these feature gates.
-pub fn objects_with(features: Features) -> Vec<BootstrapObject> {
+/// Returns the policy under these feature gates. Roles come first, so that no binding refers to a missing one.
+pub(crate) fn roles_and_bindings(features: Features) -> Vec<BootstrapObject> {
     let policy = parse::parse(TEXT, features);
     let roles = policy.roles.iter().map(role_object);
     roles.chain(policy.bindings.iter().map(binding_object)).collect()
