@@ -1,5 +1,6 @@
 //! Between requests and the access reviews that describe them.
 
+use balsa_base::json::text;
 use balsa_machinery::field_selector::FieldSelector;
 use balsa_machinery::selector::Selector;
 use serde_json::{Map, Value, json};
@@ -8,16 +9,16 @@ use crate::request::{RequestInfo, User};
 
 /// From `spec.resourceAttributes`.
 pub fn of_resource(attributes: &Value) -> RequestInfo {
-    let version = text(attributes, "version");
+    let version = text(&attributes["version"]).to_owned();
     RequestInfo {
         is_resource_request: true,
-        verb: text(attributes, "verb"),
-        api_group: text(attributes, "group"),
+        verb: text(&attributes["verb"]).to_owned(),
+        api_group: text(&attributes["group"]).to_owned(),
         api_version: if version.is_empty() { "*".to_owned() } else { version },
-        namespace: text(attributes, "namespace"),
-        resource: text(attributes, "resource"),
-        subresource: text(attributes, "subresource"),
-        name: text(attributes, "name"),
+        namespace: text(&attributes["namespace"]).to_owned(),
+        resource: text(&attributes["resource"]).to_owned(),
+        subresource: text(&attributes["subresource"]).to_owned(),
+        name: text(&attributes["name"]).to_owned(),
         field_selector: selector(&attributes["fieldSelector"], field_requirement),
         label_selector: selector(&attributes["labelSelector"], label_requirement),
         ..RequestInfo::default()
@@ -26,11 +27,11 @@ pub fn of_resource(attributes: &Value) -> RequestInfo {
 
 /// From `spec.nonResourceAttributes`.
 pub fn of_path(attributes: &Value) -> RequestInfo {
-    RequestInfo { verb: text(attributes, "verb"), path: text(attributes, "path"), ..RequestInfo::default() }
-}
-
-pub fn text(value: &Value, field: &str) -> String {
-    value[field].as_str().unwrap_or_default().to_owned()
+    RequestInfo {
+        verb: text(&attributes["verb"]).to_owned(),
+        path: text(&attributes["path"]).to_owned(),
+        ..RequestInfo::default()
+    }
 }
 
 /// What of the selectors of `spec.resourceAttributes` could not be understood, in stock's words. It is left out: an
@@ -70,7 +71,7 @@ fn ignored(
 
 /// As the text of a request: given as such, or put together from requirements.
 fn selector(selector: &Value, show: fn(&Value) -> Option<String>) -> String {
-    let given = text(selector, "rawSelector");
+    let given = text(&selector["rawSelector"]).to_owned();
     if !given.is_empty() {
         return given;
     }
@@ -86,16 +87,16 @@ fn field_requirement(requirement: &Value) -> Option<String> {
         "NotIn" => "!=",
         _ => return None,
     };
-    Some(format!("{}{operator}{value}", text(requirement, "key")))
+    Some(format!("{}{operator}{value}", text(&requirement["key"])))
 }
 
 fn label_requirement(requirement: &Value) -> Option<String> {
     let values = requirement["values"].as_array().into_iter().flatten().filter_map(Value::as_str);
-    let (key, values) = (text(requirement, "key"), values.collect::<Vec<_>>().join(","));
+    let (key, values) = (text(&requirement["key"]), values.collect::<Vec<_>>().join(","));
     let shown = match requirement["operator"].as_str()? {
         "In" => format!("{key} in ({values})"),
         "NotIn" => format!("{key} notin ({values})"),
-        "Exists" => key,
+        "Exists" => key.to_owned(),
         "DoesNotExist" => format!("!{key}"),
         _ => return None,
     };

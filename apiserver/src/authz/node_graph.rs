@@ -6,6 +6,7 @@
 
 use std::collections::HashMap;
 
+use balsa_base::json::items;
 use serde_json::Value;
 use smol_str::SmolStr;
 
@@ -110,10 +111,10 @@ pub fn api_reference(pod: &Value) -> Option<&'static str> {
             Target::Pod => "pods",
         });
     }
-    if !items(&pod["spec"]["resourceClaims"]).is_empty() {
+    if items(&pod["spec"]["resourceClaims"]).next().is_some() {
         return Some("resourceclaims");
     }
-    items(&pod["spec"]["volumes"]).iter().find_map(api_volume)
+    items(&pod["spec"]["volumes"]).find_map(api_volume)
 }
 
 /// Whether the pod names a Secret anywhere.
@@ -130,7 +131,7 @@ fn api_volume(volume: &Value) -> Option<&'static str> {
         Some("csidrivers (via CSI volumes)")
     } else if volume.get("glusterfs").is_some() {
         Some("endpoints (via glusterFS volumes)")
-    } else if items(&volume["projected"]["sources"]).iter().any(needs_api) {
+    } else if items(&volume["projected"]["sources"]).any(needs_api) {
         Some("serviceaccounts (via projected volumes)")
     } else {
         None
@@ -153,9 +154,9 @@ fn add_references(found: &mut Vec<(Target, String)>, pod_name: &str, pod: &Value
         add(found, Target::Secret, &secret["name"]);
     }
     for list in ["initContainers", "containers", "ephemeralContainers"] {
-        items(&spec[list]).iter().for_each(|container| add_environment(found, container));
+        items(&spec[list]).for_each(|container| add_environment(found, container));
     }
-    items(&spec["volumes"]).iter().for_each(|volume| add_volume(found, pod_name, volume));
+    items(&spec["volumes"]).for_each(|volume| add_volume(found, pod_name, volume));
     for status in items(&pod["status"]["resourceClaimStatuses"]) {
         add(found, Target::ResourceClaim, &status["resourceClaimName"]);
     }
@@ -200,8 +201,4 @@ fn add(found: &mut Vec<(Target, String)>, target: Target, name: &Value) {
     if let Some(name) = name.as_str().filter(|name| !name.is_empty()) {
         found.push((target, name.to_owned()));
     }
-}
-
-fn items(value: &Value) -> &[Value] {
-    value.as_array().map(Vec::as_slice).unwrap_or_default()
 }

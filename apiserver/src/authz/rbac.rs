@@ -9,9 +9,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use balsa_base::json::text;
 use serde_json::Value;
 
-use super::attributes::text;
 use super::rule::Rule;
 use crate::request::{RequestInfo, User};
 
@@ -193,7 +193,7 @@ impl Binding {
         let subjects = value["subjects"].as_array().map(Vec::as_slice).unwrap_or_default();
         Self {
             role_is_cluster: role["kind"] == "ClusterRole",
-            role_name: text(role, "name"),
+            role_name: text(&role["name"]).to_owned(),
             subjects: subjects.iter().filter_map(|subject| Subject::from_value(subject, namespace)).collect(),
         }
     }
@@ -210,7 +210,7 @@ impl Binding {
 
 impl Subject {
     fn from_value(value: &Value, binding_namespace: &str) -> Option<Self> {
-        let name = text(value, "name");
+        let name = text(&value["name"]).to_owned();
         let kind = match value["kind"].as_str()? {
             "User" => SubjectKind::User,
             "Group" => SubjectKind::Group,

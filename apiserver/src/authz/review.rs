@@ -4,10 +4,11 @@
 
 use std::collections::BTreeMap;
 
+use balsa_base::json::text;
 use balsa_schema::error::{ApiError, FieldError};
 use serde_json::{Map, Value, json};
 
-use super::attributes::{ignored_selectors, of_path, of_resource, text};
+use super::attributes::{ignored_selectors, of_path, of_resource};
 use super::chain::Step;
 use super::review_errors::{attribute_errors, invalid_unless_empty, metadata_error, subject_errors};
 use super::{Authorizer, Rule, node};
@@ -74,7 +75,7 @@ impl Authorizer {
 
     /// `SelfSubjectRulesReview`: what may I do in a namespace? (`kubectl auth can-i --list`)
     pub fn self_subject_rules_review(&self, user: &User, mut review: Value) -> Result<Value, ApiError> {
-        let namespace = text(&review["spec"], "namespace");
+        let namespace = text(&review["spec"]["namespace"]).to_owned();
         if namespace.is_empty() {
             return Err(ApiError::bad_request("no namespace on request"));
         }
@@ -137,8 +138,8 @@ fn question(spec: &Value) -> RequestInfo {
 
 fn user_of(spec: &Value) -> User {
     User {
-        name: text(spec, "user"),
-        uid: text(spec, "uid"),
+        name: text(&spec["user"]).to_owned(),
+        uid: text(&spec["uid"]).to_owned(),
         groups: strings(&spec["groups"]),
         extra: extra_of(spec),
     }

@@ -2,13 +2,12 @@
 //!
 //! Source: k8s.io/kubernetes `pkg/apis/authorization/validation` (rules and texts).
 
+use balsa_base::json::text;
 use balsa_kinds::check::value_named;
 use balsa_kinds::walk::{entries, items};
 use balsa_machinery::names;
 use balsa_schema::error::{ApiError, FieldError, GroupKind};
 use serde_json::Value;
-
-use super::attributes::text;
 
 const GROUP: &str = "authorization.k8s.io";
 
@@ -39,7 +38,7 @@ pub fn metadata_error(review: &Value, is_local: bool) -> Option<FieldError> {
 
 pub fn subject_errors(spec: &Value) -> Vec<FieldError> {
     let has_groups = spec["groups"].as_array().is_some_and(|groups| !groups.is_empty());
-    if text(spec, "user").is_empty() && !has_groups {
+    if text(&spec["user"]).is_empty() && !has_groups {
         return vec![FieldError::invalid("spec.user", "", "at least one of user or group must be specified")];
     }
     Vec::new()
@@ -50,7 +49,7 @@ fn selector_errors(attributes: &Value) -> Vec<FieldError> {
     for name in ["fieldSelector", "labelSelector"] {
         let Some(selector) = attributes.get(name).filter(|selector| selector.is_object()) else { continue };
         let place = format!("spec.resourceAttributes.{name}");
-        let raw = text(selector, "rawSelector");
+        let raw = text(&selector["rawSelector"]).to_owned();
         let requirements = selector["requirements"].as_array().map(Vec::as_slice).unwrap_or_default();
         match (raw.is_empty(), requirements.is_empty()) {
             (false, false) => errors.push(FieldError::invalid(
@@ -67,7 +66,7 @@ fn selector_errors(attributes: &Value) -> Vec<FieldError> {
         for (at, requirement) in requirements.iter().enumerate() {
             let place = format!("{place}.requirements[{at}]");
             errors.extend(value_error(requirement, &place));
-            errors.extend(key_errors(name, &text(requirement, "key"), format!("{place}.key")));
+            errors.extend(key_errors(name, text(&requirement["key"]), format!("{place}.key")));
             let values = items(requirement, "/values").iter().filter_map(Value::as_str).enumerate();
             for (at, value) in values.filter(|_| name == "labelSelector") {
                 value_named(value, &format!("{place}.values[{at}]"), names::label_value, &mut errors);

@@ -2,8 +2,9 @@
 //!
 //! In: exactly what `v2.rs` writes. Extensions travel as YAML text, and JSON is YAML.
 
+use balsa_base::json::{entries, items, text};
 use prost::Message as _;
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use super::gnostic::{
     AdditionalProperties, Any, ApiKey, BodyParameter, Document, Info, ItemsItem, NamedAny, NamedPathItem,
@@ -17,10 +18,10 @@ pub(super) fn encode(document: &Value) -> Vec<u8> {
     let named =
         |(name, value): (&String, &Value)| NamedPathItem { name: name.clone(), value: Some(path(value)) };
     let document = Document {
-        swagger: text(document, "swagger"),
+        swagger: text(&document["swagger"]).to_owned(),
         info: Some(Info {
-            title: text(&document["info"], "title"),
-            version: text(&document["info"], "version"),
+            title: text(&document["info"]["title"]).to_owned(),
+            version: text(&document["info"]["version"]).to_owned(),
         }),
         paths: Some(Paths { path: entries(&document["paths"]).map(named).collect() }),
         definitions: schemas(&document["definitions"]),
@@ -32,20 +33,8 @@ pub(super) fn encode(document: &Value) -> Vec<u8> {
     document.encode_to_vec()
 }
 
-fn text(value: &Value, name: &str) -> String {
-    value[name].as_str().unwrap_or_default().to_owned()
-}
-
 fn texts(value: &Value) -> Vec<String> {
     items(value).filter_map(Value::as_str).map(str::to_owned).collect()
-}
-
-fn items(value: &Value) -> impl Iterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
-}
-
-fn entries(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    value.as_object().into_iter().flat_map(Map::iter)
 }
 
 fn flag(value: &Value, name: &str) -> bool {
@@ -75,8 +64,8 @@ fn path(value: &Value) -> PathItem {
 fn operation(value: &Value) -> Operation {
     Operation {
         tags: texts(&value["tags"]),
-        description: text(value, "description"),
-        operation_id: text(value, "operationId"),
+        description: text(&value["description"]).to_owned(),
+        operation_id: text(&value["operationId"]).to_owned(),
         produces: texts(&value["produces"]),
         consumes: texts(&value["consumes"]),
         parameters: items(&value["parameters"]).map(parameter).collect(),
@@ -87,9 +76,13 @@ fn operation(value: &Value) -> Operation {
 }
 
 fn parameter(value: &Value) -> ParametersItem {
-    let (description, name, place) = (text(value, "description"), text(value, "name"), text(value, "in"));
+    let (description, name, place) = (
+        text(&value["description"]).to_owned(),
+        text(&value["name"]).to_owned(),
+        text(&value["in"]).to_owned(),
+    );
     let (required, kind, unique_items) =
-        (flag(value, "required"), text(value, "type"), flag(value, "uniqueItems"));
+        (flag(value, "required"), text(&value["type"]).to_owned(), flag(value, "uniqueItems"));
     let of = match place.as_str() {
         "body" => {
             let schema = Some(Box::new(schema(&value["schema"])));
@@ -109,7 +102,7 @@ fn parameter(value: &Value) -> ParametersItem {
 
 fn response((name, value): (&String, &Value)) -> NamedResponseValue {
     let schema = value.get("schema").map(|value| SchemaItem { schema: Some(Box::new(schema(value))) });
-    let response = Response { description: text(value, "description"), schema };
+    let response = Response { description: text(&value["description"]).to_owned(), schema };
     NamedResponseValue { name: name.clone(), value: Some(ResponseValue { response: Some(response) }) }
 }
 
@@ -126,9 +119,9 @@ fn schema(value: &Value) -> Schema {
         .get("additionalProperties")
         .map(|value| Box::new(AdditionalProperties { schema: Some(Box::new(schema(value))) }));
     Schema {
-        reference: text(value, "$ref"),
-        format: text(value, "format"),
-        description: text(value, "description"),
+        reference: text(&value["$ref"]).to_owned(),
+        format: text(&value["format"]).to_owned(),
+        description: text(&value["description"]).to_owned(),
         required: texts(&value["required"]),
         additional_properties: additional,
         kind,
@@ -148,10 +141,10 @@ fn requirement(value: &Value) -> SecurityRequirement {
 
 fn security((name, value): (&String, &Value)) -> NamedSecurity {
     let api_key = ApiKey {
-        kind: text(value, "type"),
-        name: text(value, "name"),
-        place: text(value, "in"),
-        description: text(value, "description"),
+        kind: text(&value["type"]).to_owned(),
+        name: text(&value["name"]).to_owned(),
+        place: text(&value["in"]).to_owned(),
+        description: text(&value["description"]).to_owned(),
     };
     NamedSecurity { name: name.clone(), value: Some(SecurityItem { api_key: Some(api_key) }) }
 }

@@ -68,7 +68,7 @@ pub async fn create(access: &Access, nodes: usize, tenths: Range<usize>) -> Resu
 }
 
 pub fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list["items"].as_array().into_iter().flatten()
+    balsa_base::json::items(&list["items"])
 }
 
 fn template(name: &str) -> Value {

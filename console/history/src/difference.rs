@@ -1,9 +1,9 @@
 //! Compares two versions of an object field by field. List items are matched by their name or type if they have one.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use balsa_machinery::history::Change;
+use balsa_machinery::json_diff::{self, Difference, Segment, Style};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -21,9 +21,8 @@ pub struct Field {
 }
 
 pub fn between(old: &Value, new: &Value) -> Vec<Field> {
-    let mut fields = Vec::new();
-    walk(String::new(), old, new, &mut fields);
-    fields
+    let fields = json_diff::between(old, new, Style::Fields).into_iter().map(field);
+    fields.filter(|field| !BOOKKEEPING.contains(&field.path.as_str()) && field.path != LAST_APPLIED).collect()
 }
 
 /// It is empty for a creation and for a deletion.
@@ -31,35 +30,18 @@ pub fn of(change: &Change) -> Vec<Field> {
     change.before.as_ref().zip(change.after.as_ref()).map(|(old, new)| between(old, new)).unwrap_or_default()
 }
 
-fn walk(path: String, old: &Value, new: &Value, fields: &mut Vec<Field>) {
-    if old == new || BOOKKEEPING.contains(&path.as_str()) || path == LAST_APPLIED {
-        return;
+fn field(Difference { path, old, new }: Difference<'_>) -> Field {
+    let spell = |(depth, segment)| match segment {
+        Segment::Field(name) if depth == 0 => name.to_owned(),
+        Segment::Field(name) => format!(".{name}"),
+        Segment::NamedItem(name) => format!("[{name}]"),
+        Segment::Position(at) => format!("[{at}]"),
+    };
+    Field {
+        path: path.into_iter().enumerate().map(spell).collect(),
+        old: old.cloned().unwrap_or_default(),
+        new: new.cloned().unwrap_or_default(),
     }
-    let both = [old, new];
-    let names: BTreeSet<_> =
-        both.iter().filter_map(|value| value.as_object()).flat_map(|map| map.keys()).collect();
-    if !names.is_empty() && both.iter().all(|value| value.is_object() || value.is_null()) {
-        let dot = if path.is_empty() { "" } else { "." };
-        names.into_iter().for_each(|name| walk(format!("{path}{dot}{name}"), &old[name], &new[name], fields));
-    } else if let Some(pairs) = ["name", "type"].iter().find_map(|key| paired(old, new, key)) {
-        pairs.into_iter().for_each(|(name, [old, new])| walk(format!("{path}[{name}]"), old, new, fields));
-    } else {
-        fields.push(Field { path, old: old.clone(), new: new.clone() });
-    }
-}
-
-/// Returns `None` if `key` does not identify the items, or if their order has changed.
-fn paired<'a>(old: &'a Value, new: &'a Value, key: &str) -> Option<BTreeMap<&'a str, [&'a Value; 2]>> {
-    let (lists, mut pairs) = ([old.as_array()?, new.as_array()?], BTreeMap::new());
-    for (side, list) in lists.iter().enumerate() {
-        for item in *list {
-            let pair = pairs.entry(item[key].as_str()?).or_insert([&Value::Null; 2]);
-            std::mem::replace(&mut pair[side], item).as_null()?;
-        }
-    }
-    let is_shared = |name: &&str| pairs[name].iter().all(|item| !item.is_null());
-    let [old, new] = lists.map(|list| list.iter().filter_map(|item| item[key].as_str()).filter(is_shared));
-    old.eq(new).then_some(pairs)
 }
 
 impl Field {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context, Result, bail};
+pub use balsa_base::json::{items, text};
 use balsa_machinery::history::Subject;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use kube_core::Selector;
@@ -138,12 +139,4 @@ pub fn unready_pods(workload: &Value) -> Option<String> {
     let wanted = workload["spec"]["replicas"].as_u64().or(status["desiredNumberScheduled"].as_u64())?;
     let ready = status["readyReplicas"].as_u64().or(status["numberReady"].as_u64()).unwrap_or(0);
     (ready < wanted).then(|| format!("{ready} of {wanted} pods are ready"))
-}
-
-pub fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
-}
-
-pub fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }

@@ -18,6 +18,8 @@ pub mod head;
 pub mod http_client;
 #[doc(hidden)]
 pub mod http_server;
+#[doc(hidden)]
+pub mod json;
 mod lenient_cert;
 pub mod listener;
 pub mod log_file;

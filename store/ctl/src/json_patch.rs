@@ -1,5 +1,6 @@
 //! Computes the RFC 6902 steps between two JSON values, with the old values.
 
+use balsa_machinery::json_diff::{self, Difference, Segment, Style};
 use serde_json::Value;
 
 #[derive(Debug, Clone, PartialEq)]
@@ -13,44 +14,22 @@ pub struct Step {
 
 /// In the order of the paths. Elements of arrays are told apart by where they stand.
 pub fn steps(old: &Value, new: &Value) -> Vec<Step> {
-    let mut steps = Vec::new();
-    walk(String::new(), Some(old), Some(new), &mut steps);
-    steps
+    json_diff::between(old, new, Style::Patch).into_iter().map(step).collect()
 }
 
-fn walk(path: String, old: Option<&Value>, new: Option<&Value>, steps: &mut Vec<Step>) {
-    match (old, new) {
-        (Some(old), Some(new)) if old == new => {}
-        (Some(Value::Object(old)), Some(Value::Object(new))) => {
-            let mut names: Vec<&String> = old.keys().chain(new.keys()).collect();
-            names.sort();
-            names.dedup();
-            for name in names {
-                let part = name.replace('~', "~0").replace('/', "~1");
-                walk(format!("{path}/{part}"), old.get(name), new.get(name), steps);
-            }
+fn step(Difference { path, old, new }: Difference<'_>) -> Step {
+    let op = match (old, new) {
+        (None, _) => "add",
+        (_, None) => "remove",
+        (Some(_), Some(_)) => "replace",
+    };
+    let spell = |segment| match segment {
+        Segment::Field(name) | Segment::NamedItem(name) => {
+            format!("/{}", name.replace('~', "~0").replace('/', "~1"))
         }
-        (Some(Value::Array(old)), Some(Value::Array(new))) => {
-            for at in 0..old.len().min(new.len()) {
-                walk(format!("{path}/{at}"), old.get(at), new.get(at), steps);
-            }
-            // From the end, so that every step's path holds when it is its turn.
-            for at in (new.len()..old.len()).rev() {
-                walk(format!("{path}/{at}"), old.get(at), None, steps);
-            }
-            for at in old.len()..new.len() {
-                walk(format!("{path}/{at}"), None, new.get(at), steps);
-            }
-        }
-        (old, new) => {
-            let op = match (old, new) {
-                (None, _) => "add",
-                (_, None) => "remove",
-                (Some(_), Some(_)) => "replace",
-            };
-            steps.push(Step { op, path, old: old.cloned(), new: new.cloned() });
-        }
-    }
+        Segment::Position(at) => format!("/{at}"),
+    };
+    Step { op, path: path.into_iter().map(spell).collect(), old: old.cloned(), new: new.cloned() }
 }
 
 impl std::fmt::Display for Step {

@@ -12,7 +12,7 @@ use tonic::Status;
 use super::globals::settings;
 use crate::backend::View;
 use crate::config::Config;
-use crate::consensus::RaftThread;
+use crate::consensus::raft_thread::RaftThread;
 use crate::consensus::snapshot::SnapshotRoot;
 use crate::context::MemberContext;
 use crate::member::{Ground, Member, StartError};

@@ -80,7 +80,10 @@ fn stored(
         storage: StorageClass::Etcd { prefix: SmolStr::new_static(prefix) },
         hooks: Hooks::NONE,
         printer: print::NAME_AND_AGE,
-        traits: Traits { gate: super::gates::of(group, kind).and_then(|gate| gate.try_into().ok()), ..PLAIN },
+        traits: Traits {
+            gate: super::gates::of(group, words.0).and_then(|gate| gate.try_into().ok()),
+            ..PLAIN
+        },
         conversion: None,
         custom: None,
         deprecation: None,

@@ -2,6 +2,7 @@
 //!
 //! Of an object only what a property asks for is kept ([`Facts`]), so that a history of thousands of events stays small.
 
+use balsa_base::json::{items, text};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -145,7 +146,7 @@ impl Seen {
         let name = meta["name"].as_str()?;
         Some(Self {
             object: format!("{kind} {}/{name}", text(&meta["namespace"])),
-            uid: text(&meta["uid"]),
+            uid: text(&meta["uid"]).to_owned(),
             version: meta["resourceVersion"].as_str()?.parse().ok()?,
             facts: Facts::of(kind, object),
         })
@@ -157,29 +158,29 @@ impl Facts {
         match kind {
             "Pod" => Self::of_pod(object),
             "Service" => {
-                let ports = list(&object["spec"]["ports"]);
+                let ports = items(&object["spec"]["ports"]);
                 Self::Service {
                     cluster_ips: texts(&object["spec"]["clusterIPs"], |value| value.as_str())
                         .into_iter()
                         .filter(|address| address != "None")
                         .collect(),
-                    node_ports: ports.iter().filter_map(|port| port["nodePort"].as_u64()).collect(),
-                    app: text(&object["spec"]["selector"]["app"]),
+                    node_ports: ports.filter_map(|port| port["nodePort"].as_u64()).collect(),
+                    app: text(&object["spec"]["selector"]["app"]).to_owned(),
                 }
             }
             "EndpointSlice" => {
                 // Unset means ready.
                 let ready = |endpoint: &&Value| endpoint["conditions"]["ready"].as_bool().unwrap_or(true);
-                let endpoints = list(&object["endpoints"]);
-                let addresses = endpoints.iter().filter(ready);
+                let endpoints = items(&object["endpoints"]);
+                let addresses = endpoints.filter(ready);
                 Self::Slice {
-                    service: text(&object["metadata"]["labels"]["kubernetes.io/service-name"]),
+                    service: text(&object["metadata"]["labels"]["kubernetes.io/service-name"]).to_owned(),
                     ready: addresses
                         .flat_map(|endpoint| texts(&endpoint["addresses"], |value| value.as_str()))
                         .collect(),
                 }
             }
-            _ => Self::Value(text(&object["data"]["value"])),
+            _ => Self::Value(text(&object["data"]["value"]).to_owned()),
         }
     }
 
@@ -190,26 +191,18 @@ impl Facts {
         let on_node_network = pod["spec"]["hostNetwork"].as_bool().unwrap_or(false);
         let ips = texts(&status["podIPs"], |value| value["ip"].as_str());
         Self::Pod {
-            node: text(&pod["spec"]["nodeName"]),
+            node: text(&pod["spec"]["nodeName"]).to_owned(),
             ips: if on_node_network { Vec::new() } else { ips },
-            ready: list(&status["conditions"]).iter().any(is_ready),
+            ready: items(&status["conditions"]).any(is_ready),
             over: matches!(status["phase"].as_str(), Some("Succeeded" | "Failed")),
-            app: text(&pod["metadata"]["labels"]["app"]),
+            app: text(&pod["metadata"]["labels"]["app"]).to_owned(),
             deleting: !pod["metadata"]["deletionTimestamp"].is_null(),
         }
     }
 }
 
-fn text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().to_owned()
-}
-
-fn list(value: &Value) -> &[Value] {
-    value.as_array().map(Vec::as_slice).unwrap_or_default()
-}
-
 fn texts(value: &Value, pick: impl Fn(&Value) -> Option<&str>) -> Vec<String> {
-    list(value).iter().filter_map(pick).map(str::to_owned).collect()
+    items(value).filter_map(pick).map(str::to_owned).collect()
 }
 
 impl ObjectOperation {

@@ -9,6 +9,7 @@ mod tls;
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
+use balsa_base::json::items;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use tracing::warn;
@@ -255,8 +256,4 @@ fn reviewed<'a>(
 fn field<'a>(object: &'a Value, name: &str) -> &'a Value {
     let mut fields = object.as_object().into_iter().flatten();
     fields.find(|(key, _)| key.eq_ignore_ascii_case(name)).map_or(&Value::Null, |(_, value)| value)
-}
-
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
 }

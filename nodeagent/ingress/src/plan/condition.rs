@@ -1,5 +1,6 @@
 //! Builds a list of conditions from the former one. Times of transition and the conditions of other programs stay.
 
+use balsa_base::json::items;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use serde_json::{Value, json};
@@ -15,7 +16,7 @@ pub struct Conditions {
 impl Conditions {
     /// `status` is the object that has the field `conditions`.
     pub fn after(status: Option<&Value>, object: &ObjectMeta, now: Timestamp) -> Self {
-        let list = status.map(|status| items(&status["conditions"]).to_vec()).unwrap_or_default();
+        let list = status.map(|status| items(&status["conditions"]).cloned().collect()).unwrap_or_default();
         Self { list, generation: object.generation, now }
     }
 
@@ -48,8 +49,4 @@ impl Conditions {
         }
         *old = new;
     }
-}
-
-pub fn items(list: &Value) -> &[Value] {
-    list.as_array().map_or(&[], Vec::as_slice)
 }

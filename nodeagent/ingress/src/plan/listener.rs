@@ -4,13 +4,14 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use balsa_base::json::items;
 use balsa_client::ObjectKey;
 use balsa_machinery::Selector;
 use k8s_openapi::api::core::v1::Secret;
 use rustls::sign::CertifiedKey;
 use serde_json::{Value, json};
 
-use super::condition::{Conditions, items};
+use super::condition::Conditions;
 use super::{Fault, Input, fault, reference};
 use crate::gateway_api::{self, AnyRoute, GROUP, Gateway, GrpcRoute, HttpRoute, Reference};
 use crate::limits::PORTS;
@@ -149,7 +150,7 @@ impl<'a> Listener<'a> {
 
     pub fn status(&self) -> Value {
         let (roster, spec) = (&self.roster, self.spec);
-        let old = items(&self.gateway.status["listeners"]).iter().find(|old| old["name"] == spec.name);
+        let old = items(&self.gateway.status["listeners"]).find(|old| old["name"] == spec.name);
         let mut conditions = Conditions::after(old, &self.gateway.metadata, self.input.now);
         conditions.unless("Accepted", self.rejection().as_ref());
         conditions.only_with("Conflicted", self.conflict.as_ref());

@@ -1,9 +1,9 @@
 //! Objects in; statuses, events and the endpoints of requests out. `UPDATE_EXPECT=1` rewrites the expectations.
 
+use balsa_base::json::items;
 use expect_test::{Expect, expect};
 use serde_json::{Value, json};
 
-use super::condition::items;
 use super::{Input, Plan, plan};
 use crate::fixture;
 use crate::roster::Roster;
@@ -48,7 +48,7 @@ fn check(yaml: &str, expected: Expect) {
 }
 
 fn describe(status: &Value) -> String {
-    let each = |list: &Value, show: fn(&Value) -> String| items(list).iter().map(show).collect::<String>();
+    let each = |list: &Value, show: fn(&Value) -> String| items(list).map(show).collect::<String>();
     [
         each(&status["loadBalancer"]["ingress"], |it| format!(" {}", it["ip"])),
         each(&status["addresses"], |it| format!(" {}", it["value"])),

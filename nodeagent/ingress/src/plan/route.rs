@@ -3,11 +3,12 @@
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
+use balsa_base::json::items;
 use balsa_client::ObjectKey;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::condition::{Conditions, items};
+use super::condition::Conditions;
 use super::listener::Listener;
 use super::rule::Rules;
 use super::{Fault, Input, Plan, fault};
@@ -23,7 +24,7 @@ pub fn plan(
 ) {
     let rules = LazyCell::new(|| Rules::of(&input.world, route));
     let (old, foreign): (Vec<&Value>, Vec<_>) =
-        items(&route.status()["parents"]).iter().partition(|entry| entry["controllerName"] == CONTROLLER);
+        items(&route.status()["parents"]).partition(|entry| entry["controllerName"] == CONTROLLER);
     let mut new = Vec::new();
     for given in &route.spec().parent_refs {
         let Some(parent) = Reference::deserialize(given).ok().filter(Reference::is::<Gateway>) else {

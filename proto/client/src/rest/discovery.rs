@@ -1,5 +1,6 @@
 //! Aggregated discovery (`apidiscovery.k8s.io/v2`, KEP-3352): all resources in two requests.
 
+use balsa_base::json::{items, text};
 use serde_json::Value;
 
 use super::RestTransport;
@@ -38,7 +39,7 @@ impl RestTransport {
 
 impl Discovery {
     fn add(&mut self, group: &Value) {
-        let name = text(&group["metadata"]["name"]);
+        let name = text(&group["metadata"]["name"]).to_owned();
         let first = self.types.len();
         for version in items(&group["versions"]) {
             if version["freshness"] == "Stale" {
@@ -49,24 +50,16 @@ impl Discovery {
                 if self.types[first..].iter().all(|known| resource["resource"] != known.resource) {
                     self.types.push(ResourceType {
                         group: name.clone(),
-                        version: text(&version["version"]),
-                        resource: text(&resource["resource"]),
-                        kind: text(&resource["responseKind"]["kind"]),
+                        version: text(&version["version"]).to_owned(),
+                        resource: text(&resource["resource"]).to_owned(),
+                        kind: text(&resource["responseKind"]["kind"]).to_owned(),
                         namespaced: resource["scope"] == "Namespaced",
-                        verbs: items(&resource["verbs"]).map(text).collect(),
+                        verbs: items(&resource["verbs"]).map(text).map(str::to_owned).collect(),
                     });
                 }
             }
         }
     }
-}
-
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
-}
-
-fn text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().to_owned()
 }
 
 #[cfg(test)]
