@@ -12,6 +12,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use balsa_base::poll::Poll;
 use balsa_nodeagent::cgroup::{Driver, Hierarchy};
 use balsa_nodeagent::event;
 use balsa_nodeagent::image_archive::{self, ImageArchiveArgs};
@@ -127,14 +128,8 @@ fn pod(name: &str, command: &str) -> Pod {
 
 /// Waits for what must become true; the relist's second is the longest that a change can hide.
 async fn eventually<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + Duration::from_secs(30);
-    loop {
-        if let Some(found) = look().await {
-            return found;
-        }
-        assert!(Instant::now() < deadline, "waited 30 s for: {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    let poll = Poll { interval: Duration::from_millis(20), timeout: Duration::from_secs(30) };
+    poll.until(async || look().await.ok_or(what)).await.expect("not within 30 s")
 }
 
 fn phase(link: &FakeLink, name: &str) -> Option<String> {

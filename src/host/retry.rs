@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use balsa_base::backoff::{Backoff, jittered};
+use balsa_base::poll::Poll;
 use tokio::time::Instant;
 
 const STEADY_PAUSE: Duration = Duration::from_millis(500);
@@ -31,11 +32,5 @@ pub async fn until_done<T, F: Future<Output = Result<T>>>(what: &str, attempt: i
 
 /// Returns the last error once `timeout` has passed. It never cancels an attempt, so each needs its own deadline.
 pub async fn retry<T>(timeout: Duration, attempt: impl AsyncFn() -> Result<T>) -> Result<T> {
-    let began = Instant::now();
-    loop {
-        match attempt().await {
-            Err(_) if began.elapsed() < timeout => tokio::time::sleep(STEADY_PAUSE).await,
-            outcome => return outcome,
-        }
-    }
+    Poll { interval: STEADY_PAUSE, timeout }.until(attempt).await
 }

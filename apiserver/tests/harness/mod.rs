@@ -10,9 +10,11 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
+use std::time::Duration;
 
 use balsa_apiserver::pki::{CertKey, Pki, PkiOptions};
 use balsa_apiserver::{StandaloneArgs, run_standalone};
+use balsa_base::poll::Poll;
 use balsa_client::{ClientConfig, Credential};
 use balsa_wire::resources::resources_client::ResourcesClient;
 use bytes::Bytes;
@@ -466,14 +468,8 @@ impl Lines {
 
 /// Asks again until there is an answer: caches and configurations follow the store, and files, a moment later.
 pub async fn until<T>(what: &str, mut ask: impl AsyncFnMut() -> Option<T>) -> T {
-    let asking = async {
-        loop {
-            if let Some(found) = ask().await {
-                return found;
-            }
-            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-        }
-    };
-    let found = tokio::time::timeout(std::time::Duration::from_secs(60), asking).await;
-    found.unwrap_or_else(|_| panic!("not so within a minute: {what}"))
+    let poll = Poll { interval: Duration::from_millis(20), timeout: Duration::from_secs(60) };
+    // An attempt may hang.
+    let found = tokio::time::timeout(poll.timeout, poll.until(async || ask().await.ok_or(()))).await;
+    found.ok().and_then(Result::ok).unwrap_or_else(|| panic!("not so within a minute: {what}"))
 }

@@ -1,8 +1,9 @@
 //! Polls a condition until it holds or a timeout passes.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, anyhow};
+use balsa_base::poll::Poll;
 
 /// Between two looks at a condition. Short, since tests add these up; not shorter, since looks run processes.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
@@ -17,16 +18,11 @@ pub fn poll<T>(
     interval: Duration,
     what: &str,
     timeout: Duration,
-    mut condition: impl FnMut() -> Result<T>,
+    condition: impl FnMut() -> Result<T>,
 ) -> Result<T> {
-    let deadline = Instant::now() + timeout;
-    loop {
-        match condition() {
-            Ok(value) => return Ok(value),
-            Err(error) if Instant::now() >= deadline => bail!("{what}: not within {timeout:?}: {error:#}"),
-            Err(_) => std::thread::sleep(interval),
-        }
-    }
+    Poll { interval, timeout }
+        .block_until(condition)
+        .map_err(|error| anyhow!("{what}: not within {timeout:?}: {error:#}"))
 }
 
 /// Prints a duration. Load can stretch it, so the limit is asserted only with `BALSA_TIMED=1`.

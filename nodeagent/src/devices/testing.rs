@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_base::poll::Poll;
 use balsa_client::{Error, ObjectKey};
 use balsa_wire::cri::ContainerConfig;
 use k8s_openapi::api::core::v1::Pod;
@@ -116,11 +117,8 @@ pub fn cdi(config: &ContainerConfig) -> String {
 }
 
 pub async fn until(holds: impl Fn() -> bool) {
-    let deadline = std::time::Instant::now() + Duration::from_secs(60);
-    while !holds() {
-        assert!(std::time::Instant::now() < deadline, "the condition never held");
-        tokio::time::sleep(Duration::from_millis(2)).await;
-    }
+    let poll = Poll { interval: Duration::from_millis(2), timeout: Duration::from_secs(60) };
+    poll.until(async || holds().then_some(()).ok_or(())).await.expect("the condition never held");
 }
 
 #[async_trait::async_trait]

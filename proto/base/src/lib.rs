@@ -26,6 +26,8 @@ pub mod log_file;
 pub mod metrics;
 pub mod named_certs;
 pub mod packing;
+#[doc(hidden)]
+pub mod poll;
 pub mod reloading_cert;
 pub mod server_cert;
 #[doc(hidden)]

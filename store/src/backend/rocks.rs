@@ -13,9 +13,10 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use balsa_base::blocking::in_place;
+use balsa_base::poll::Poll;
 use bytes::Bytes;
 use rocksdb::checkpoint::Checkpoint;
 use rocksdb::{
@@ -336,14 +337,8 @@ impl Backend for RocksBackend {
 
 /// Polls, because RocksDB has no event for the end of a view or a merge. Returns false after `limit`.
 fn wait_until(limit: Duration, condition: impl Fn() -> bool) -> bool {
-    let began = Instant::now();
-    while !condition() {
-        if began.elapsed() >= limit {
-            return false;
-        }
-        std::thread::sleep(limits::STATE_POLL_INTERVAL);
-    }
-    true
+    let poll = Poll { interval: limits::STATE_POLL_INTERVAL, timeout: limit };
+    poll.block_until(|| condition().then_some(()).ok_or(())).is_ok()
 }
 
 fn read_failed(column: Column, source: rocksdb::Error) -> BackendError {

@@ -6,6 +6,7 @@ use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use self::link::Link;
+use balsa_base::poll::Poll;
 use balsa_store::Config;
 use balsa_store::backend::{Backend, Column, RocksBackend, View, WriteBatch};
 use balsa_store::config::{Access, Url};
@@ -80,11 +81,8 @@ pub fn with_token<T>(token: &str, message: T) -> Request<T> {
 
 /// Waits for `condition`, or fails with what was waited for.
 pub async fn eventually(what: &str, bound: Duration, condition: impl AsyncFn() -> bool) {
-    let started = Instant::now();
-    while !condition().await {
-        assert!(started.elapsed() < bound, "not within {bound:?}: {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    let poll = Poll { interval: Duration::from_millis(20), timeout: bound };
+    poll.until(async || condition().await.then_some(()).ok_or((bound, what))).await.expect("not in time");
 }
 
 /// The error of a member that cannot start.

@@ -3,7 +3,7 @@
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 pub use balsa_lab::wait::timed;
 
 /// Only an overloaded machine needs this long.
@@ -12,14 +12,8 @@ pub const PATIENCE: Duration = Duration::from_secs(180);
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// Repeats `attempt` until it succeeds.
-pub fn until<T>(what: &str, mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
-    let started = Instant::now();
-    loop {
-        match attempt() {
-            Err(_) if started.elapsed() < PATIENCE => std::thread::sleep(PAUSE),
-            outcome => return outcome.with_context(|| format!("{what}: not within {PATIENCE:?}")),
-        }
-    }
+pub fn until<T>(what: &str, attempt: impl FnMut() -> Result<T>) -> Result<T> {
+    balsa_lab::wait::poll(PAUSE, what, PATIENCE, attempt)
 }
 
 /// Repeats `request` while `disturb` runs, and returns the longest time between two successes.

@@ -2,7 +2,9 @@
 
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Child, ChildStdout, Command};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use balsa_base::poll::Poll;
 
 use super::ctl::Tool;
 use super::{Ours, Stock};
@@ -256,9 +258,6 @@ fn next_line(lines: &mut BufReader<ChildStdout>) -> String {
 
 /// Other processes do the work: all that is left is to look again.
 fn until(mut there: impl FnMut() -> bool) {
-    let started = Instant::now();
-    while !there() {
-        assert!(started.elapsed() < PATIENCE, "it does not come");
-        std::thread::yield_now();
-    }
+    let poll = Poll { interval: Duration::from_millis(1), timeout: PATIENCE };
+    poll.block_until(|| there().then_some(()).ok_or(())).expect("the condition never held");
 }
