@@ -48,7 +48,7 @@ lab: base chaos-engine client faults wire workloads
 suites: base lab machinery
 compat:
 runner:
-fuzz: base machinery store
+fuzz: cel machinery nodeagent schema store
 benchmarks: apiserver base client lab scheduler store wire
 chaos-tests: base benchmarks chaos-engine client controller-runtime controllers kinds lab machinery schema store suites wire
 ";

@@ -61,3 +61,5 @@ pub use compat::calls::{enable_pods_api, run};
 pub use compat::config::Config;
 pub use compat::{announce, dns, dual_stack, network, policy, proxy, services};
 pub use error::Error;
+#[doc(hidden)]
+pub use shutdown::message as dbus_message;

@@ -10,7 +10,7 @@
 mod bus;
 mod delay;
 mod logind;
-mod message;
+pub mod message;
 mod run;
 mod stages;
 

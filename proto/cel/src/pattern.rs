@@ -88,7 +88,7 @@ impl Pattern {
     }
 
     /// The byte ranges of all matches that do not overlap. An empty match right after another match does not count.
-    pub(crate) fn matches<'s>(
+    pub fn matches<'s>(
         &'s self,
         text: &'s str,
         budget: &'s mut Budget,

@@ -12,10 +12,9 @@ use balsa_store::backend::MemoryBackend;
 use balsa_store::lease::Terms;
 use balsa_store::mvcc::codec::{self, Kind};
 use balsa_store::revision::Revision;
+use balsa_store::snapshot_file::page::{Meta, PAGE_BYTES};
+use balsa_store::snapshot_file::reader::BoltFile;
 use balsa_store::snapshot_file::{self, BoltWriter, FileError, hash, import, records};
-
-use crate::parsers::page::{Meta, PAGE_BYTES};
-use crate::parsers::reader::BoltFile;
 
 const PAGE_SIZES: [usize; 2] = [PAGE_BYTES, 512];
 

@@ -3,9 +3,8 @@
 
 use std::sync::Arc;
 
+use balsa_cel::{Cost, Environment, Program, Shape, Variable, Variables, limits, to_json};
 use serde_json::{Map, Value, json};
-
-use crate::parsers::cel::{Cost, Environment, Program, Shape, Variable, Variables, limits, to_json};
 
 pub(super) fn check(input: &[u8]) {
     let Some((expression, data)) = super::two_parts(input) else { return };

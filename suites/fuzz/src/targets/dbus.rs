@@ -1,6 +1,6 @@
 //! Decodes a D-Bus message. It is the same after it is encoded and decoded again, and its header gives its length.
 
-use crate::parsers::dbus::{Message, PREFIX_BYTES, Value};
+use balsa_nodeagent::dbus_message::{Message, PREFIX_BYTES, Value};
 
 pub(super) fn check(input: &[u8]) {
     assert!(Message::length(input).is_none_or(|length| length >= PREFIX_BYTES));

@@ -1,10 +1,9 @@
 //! Compiles the first line as a regular expression, and searches the rest. Both ways of searching agree, and matches are
 //! in order and do not split a character.
 
+use balsa_cel::limits;
+use balsa_cel::pattern::{Budget, Pattern};
 use serde_json::Value;
-
-use crate::parsers::cel::limits;
-use crate::parsers::cel::pattern::{Budget, Pattern};
 
 pub(super) fn check(input: &[u8]) {
     let Some((source, text)) = super::two_parts(input) else { return };

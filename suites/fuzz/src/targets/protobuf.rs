@@ -2,10 +2,9 @@
 
 use std::io::Read;
 
+use balsa_schema::protobuf::{Form, to_value};
 use bytes::BytesMut;
 use serde_json::Value;
-
-use crate::parsers::protobuf::{Form, to_value};
 
 pub(super) fn check(input: &[u8]) {
     let Ok(object) = to_value(input) else { return };

@@ -1,7 +1,7 @@
 //! Parses the input as a label selector and as a field selector. Each means the same after it is written and parsed again.
 
-use crate::parsers::field_selector::{FieldSelector, escape};
-use crate::parsers::selector::Selector;
+use balsa_machinery::field_selector::{FieldSelector, escape};
+use balsa_machinery::selector::Selector;
 
 pub(super) fn check(input: &[u8]) {
     let Ok(text) = str::from_utf8(input) else { return };
