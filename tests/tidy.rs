@@ -46,7 +46,7 @@ chaos-engine: base
 workloads: base chaos-engine wire
 lab: base chaos-engine client faults wire workloads
 suites: base lab machinery
-compat:
+compat: base
 runner:
 fuzz: cel machinery nodeagent schema store
 benchmarks: apiserver base client lab scheduler store wire

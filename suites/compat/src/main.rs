@@ -1,92 +1,50 @@
-//! `balsa-compat OUTER.json INNER.json…` prints one crate's rustdoc JSON with the items of other crates added to it.
-//!
-//! `cargo-semver-checks` reads one crate, and takes a re-export from another for a removed item. With the inner crates merged in,
-//! it follows the re-export and compares the item's fields, methods and traits.
+//! Reads rustdoc's JSON for `./dev compat`.
 
-use std::collections::HashMap;
+mod api;
+mod merge;
+mod signature;
+mod types;
+
 use std::io::{BufWriter, Write};
+use std::path::Path;
 
-use anyhow::{Context, Result};
-use serde_json::{Map, Value};
+use anyhow::{Context, Result, bail};
+use serde_json::Value;
 
-/// The fields of rustdoc's format that hold an item's id, or a list of them.
-const ID_FIELDS: [&str; 9] =
-    ["id", "root", "items", "impls", "implementations", "fields", "variants", "tuple", "parent"];
-/// The ids of the n-th crate are raised by n times this.
-const IDS_PER_CRATE: u64 = 10_000_000;
+use api::Api;
 
 fn main() -> Result<()> {
-    let read = |path: String| -> Result<Value> {
-        Ok(serde_json::from_slice(&std::fs::read(&path).with_context(|| format!("read {path}"))?)?)
-    };
-    let merged = merge(std::env::args().skip(1).map(read).collect::<Result<_>>()?)?;
-    let mut out = BufWriter::new(std::io::stdout().lock());
-    serde_json::to_writer(&mut out, &merged)?;
-    Ok(out.flush()?)
-}
-
-fn merge(mut crates: Vec<Value>) -> Result<Value> {
-    let offsets = || (0..).map(|number| number * IDS_PER_CRATE);
-    let name = |summary: &Value| format!("{} {}", summary["kind"], summary["path"]);
-    let summaries = crates.iter_mut().map(|doc| take_table(doc, "paths")).collect::<Result<Vec<_>>>()?;
-    let mut defined = HashMap::new();
-    for (summaries, offset) in summaries.iter().zip(offsets()) {
-        let own = summaries.iter().filter(|(_, summary)| summary["crate_id"] == 0);
-        defined.extend(own.map(|(id, summary)| (name(summary), id + offset)));
-    }
-    let (mut index, mut paths) = (Map::new(), Map::new());
-    for ((doc, summaries), offset) in crates.iter_mut().zip(summaries).zip(offsets()) {
-        let foreign = summaries.iter().filter(|(_, summary)| summary["crate_id"] != 0);
-        let moved: HashMap<_, _> =
-            foreign.filter_map(|(id, summary)| Some((*id, *defined.get(&name(summary))?))).collect();
-        let kept = |(id, value)| (!moved.contains_key(&id)).then(|| ((id + offset).to_string(), value));
-        paths.extend(summaries.into_iter().filter_map(kept));
-        for (id, mut item) in take_table(doc, "index")?.into_iter().filter_map(kept) {
-            renumber(&mut item, false, &|id| moved.get(&id).copied().unwrap_or(id + offset));
-            if let Some(is_crate) = item.pointer_mut("/inner/module/is_crate").filter(|_| offset > 0) {
-                *is_crate = false.into();
+    let words = Vec::from_iter(std::env::args().skip(1));
+    match &words[..] {
+        [verb, files @ ..] if verb == "merge" => {
+            let crates = files.iter().map(|file| read(file.as_ref())).collect::<Result<_>>()?;
+            let mut out = BufWriter::new(std::io::stdout().lock());
+            serde_json::to_writer(&mut out, &merge::merge(crates)?)?;
+            Ok(out.flush()?)
+        }
+        [verb, released, current] if verb == "types" => {
+            for change in types::changes(&load(released.as_ref())?, &load(current.as_ref())?) {
+                println!("{change}");
             }
-            index.insert(id, item);
+            Ok(())
+        }
+        _ => bail!(
+            "usage: balsa-compat merge OUTER.json INNER.json… | balsa-compat types RELEASED-DIR CURRENT-DIR"
+        ),
+    }
+}
+
+fn load(folder: &Path) -> Result<Api> {
+    let mut crates = Vec::new();
+    for entry in folder.read_dir().with_context(|| format!("list {}", folder.display()))? {
+        let path = entry?.path();
+        if path.extension().is_some_and(|extension| extension == "json") {
+            crates.push(api::without_implied_impls(read(&path)?));
         }
     }
-    let mut outer = crates.into_iter().next().context("usage: balsa-compat OUTER.json INNER.json…")?;
-    (outer["index"], outer["paths"]) = (index.into(), paths.into());
-    Ok(outer)
+    Api::new(crates)
 }
 
-fn take_table(doc: &mut Value, field: &str) -> Result<Vec<(u64, Value)>> {
-    let table = doc[field].as_object_mut().with_context(|| format!("rustdoc's JSON has no {field}"))?;
-    std::mem::take(table).into_iter().map(|(id, value)| Ok((id.parse()?, value))).collect()
-}
-
-fn renumber(value: &mut Value, is_id: bool, new_id: &dyn Fn(u64) -> u64) {
-    match value {
-        Value::Array(values) => values.iter_mut().for_each(|value| renumber(value, is_id, new_id)),
-        Value::Object(fields) => {
-            fields
-                .iter_mut()
-                .for_each(|(name, value)| renumber(value, ID_FIELDS.contains(&name.as_str()), new_id));
-        }
-        Value::Number(_) if is_id => *value = value.as_u64().map(new_id).into(),
-        _ => {}
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn a_reexport_leads_to_the_item_of_the_inner_crate() {
-        let summary = |krate: u8| json!({"crate_id": krate, "kind": "struct", "path": ["inner", "Pod"]});
-        let outer = json!({"index": {"1": {"id": 1, "use": {"id": 7}}}, "paths": {"7": summary(3)}});
-        let inner = json!({"index": {"1": {"id": 1, "fields": [2], "line": 5}}, "paths": {"1": summary(0)}});
-        let expected = json!({
-            "1": {"id": 1, "use": {"id": 10_000_001}},
-            "10000001": {"id": 10_000_001, "fields": [10_000_002], "line": 5},
-        });
-        assert_eq!(merge(vec![outer, inner]).unwrap()["index"], expected);
-    }
+fn read(path: &Path) -> Result<Value> {
+    Ok(serde_json::from_slice(&std::fs::read(path).with_context(|| format!("read {}", path.display()))?)?)
 }
