@@ -2,6 +2,8 @@
 
 #[path = "tidy/code_map.rs"]
 mod code_map;
+#[path = "tidy/compat.rs"]
+mod compat;
 #[path = "tidy/imports.rs"]
 mod imports;
 #[path = "tidy/layers.rs"]

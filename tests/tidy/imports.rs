@@ -51,7 +51,7 @@ pub fn modules(root: &Path, sources: &[PathBuf]) -> impl Iterator<Item = (String
 }
 
 /// Returns the code of a file's own module, and that of each module written inside it.
-fn modules_in(module: String, text: &str) -> Vec<(String, String)> {
+pub fn modules_in(module: String, text: &str) -> Vec<(String, String)> {
     let text = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
     let (mut own, mut inner) = (String::new(), Vec::new());
     let mut lines = text
@@ -87,7 +87,7 @@ fn module_of(file: &Path) -> Option<String> {
     })
 }
 
-fn absolute(module: &str, path: &str) -> String {
+pub fn absolute(module: &str, path: &str) -> String {
     let mut parts: Vec<_> = module.split("::").filter(|part| !part.is_empty()).collect();
     for part in path.split("::") {
         match part {
@@ -101,7 +101,7 @@ fn absolute(module: &str, path: &str) -> String {
 }
 
 /// `a::{b, c::{d as e}}` has the leaves `a::b` and `a::c::d`.
-fn leaves(tree: &str) -> Vec<String> {
+pub fn leaves(tree: &str) -> Vec<String> {
     let (mut found, mut prefixes) = (Vec::new(), Vec::new());
     for piece in tree.split_inclusive(['{', '}', ',']) {
         let name = piece.trim_end_matches(['{', '}', ',']).split_whitespace().next().unwrap_or_default();
