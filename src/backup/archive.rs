@@ -83,7 +83,7 @@ impl fmt::Display for Checked {
 
 pub fn write(manifest: &Manifest, files: &Files, snapshot: &Spool, scratch: &Path) -> Result<Spool> {
     let archive = Spool::new(scratch)?;
-    let mut tar = tar::Builder::new(GzEncoder::new(File::create(archive.path())?, Compression::fast()));
+    let mut tar = tar::Builder::new(GzEncoder::new(archive.writer()?, Compression::fast()));
     let mut append = |name: &str, bytes: u64, data: &mut dyn Read| {
         let mut header = tar::Header::new_gnu();
         header.set_size(bytes);
@@ -112,8 +112,7 @@ pub fn encrypt(archive: Spool, recipients: &[Recipient], scratch: &Path) -> Resu
         return Ok((archive, None));
     }
     let sealed = Spool::new(scratch)?;
-    let secret =
-        age::encrypt(recipients, BufReader::new(File::open(archive.path())?), File::create(sealed.path())?)?;
+    let secret = age::encrypt(recipients, BufReader::new(File::open(archive.path())?), sealed.writer()?)?;
     Ok((sealed, Some(secret)))
 }
 
@@ -126,7 +125,7 @@ pub fn read(path: &Path, secret: Option<&Secret>, scratch: &Path) -> Result<Chec
         let secret =
             secret.context("it is encrypted: give the file with the private age key as --identity FILE")?;
         let plain = Spool::new(scratch)?;
-        age::decrypt(secret, file.take(SNAPSHOT_BYTES), File::create(plain.path())?)?;
+        age::decrypt(secret, file.take(SNAPSHOT_BYTES), plain.writer()?)?;
         return Ok(Checked { bytes: metadata.len(), ..read(&plain.path(), None, scratch)? });
     }
     let snapshot = Spool::new(scratch)?;
@@ -139,7 +138,7 @@ pub fn read(path: &Path, secret: Option<&Secret>, scratch: &Path) -> Result<Chec
             seal::is_sealed(metadata.len()),
             "the snapshot has no checksum; use a file from `snapshot save`"
         );
-        io::copy(&mut file.take(SNAPSHOT_BYTES), &mut File::create(snapshot.path())?)?;
+        io::copy(&mut file.take(SNAPSHOT_BYTES), &mut snapshot.writer()?)?;
         (None, Files::new())
     };
     match seal::check(&mut File::open(snapshot.path())?, false) {
@@ -162,7 +161,7 @@ fn unpack(file: impl Read, snapshot: &Spool) -> Result<Files> {
         let most = if name == SNAPSHOT { SNAPSHOT_BYTES } else { SMALL_FILE_BYTES };
         ensure!(index < SMALL_FILES && entry.size() <= most, "it holds more than a backup can, at {name:?}");
         if name == SNAPSHOT {
-            io::copy(&mut entry, &mut File::create(snapshot.path())?)?;
+            io::copy(&mut entry, &mut snapshot.writer()?)?;
         } else {
             entry.read_to_end(files.entry(name).or_default())?;
         }

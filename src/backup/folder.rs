@@ -4,6 +4,7 @@ use std::io;
 use std::path::Path;
 
 use balsa_base::atomic_file;
+use balsa_base::headroom::SparingFile;
 use tokio::fs::{self, DirBuilder, File};
 
 use super::destination::Entry;
@@ -28,8 +29,9 @@ pub async fn put(dir: &Path, name: &str, source: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(dir).await?;
     let unfinished = dir.join(format!("{name}{UNFINISHED}"));
     let file = File::options().write(true).create_new(true).mode(0o600).open(&unfinished).await?;
-    let (mut source, mut file) = (File::open(source).await?.into_std().await, file.into_std().await);
-    let copy = move || io::copy(&mut source, &mut file).and_then(|_| file.sync_all());
+    let mut source = File::open(source).await?.into_std().await;
+    let mut target = SparingFile::from(file.into_std().await);
+    let copy = move || io::copy(&mut source, &mut target).and_then(|_| target.file.sync_all());
     if let Err(error) = balsa_base::task::spawn_blocking(copy).await? {
         // If this fails too, retention removes the file later.
         let _ = fs::remove_file(&unfinished).await;

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use balsa_apiserver::remote::{HttpsClient, Schemes, roots};
+use balsa_base::headroom::Headroom;
 use bytes::Bytes;
 use http::header::{CONTENT_LENGTH, ETAG, HeaderName, RANGE};
 use http::{Request, Response, StatusCode, request};
@@ -91,10 +92,13 @@ impl S3 {
         ensure!(bytes <= SNAPSHOT_BYTES, "with {bytes} bytes, it is larger than any backup");
         let get = self.bucket.get_object(Some(&self.credentials), &key);
         let mut file = File::create(target).await?;
+        let mut headroom = Headroom::default();
         for first in (0..bytes).step_by(S3_PART_BYTES) {
             let last = bytes.min(first + S3_PART_BYTES as u64) - 1;
             let request = signed(&get).header(RANGE, format!("bytes={first}-{last}"));
-            file.write_all(self.call(request, Bytes::new()).await?.body()).await?;
+            let part = self.call(request, Bytes::new()).await?.into_body();
+            headroom.admit(&file, part.len())?;
+            file.write_all(&part).await?;
         }
         Ok(file.flush().await?)
     }

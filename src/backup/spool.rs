@@ -5,6 +5,7 @@ use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
+use balsa_base::headroom::SparingFile;
 
 #[derive(Debug)]
 pub struct Spool(File);
@@ -13,6 +14,11 @@ impl Spool {
     pub fn new(dir: &Path) -> Result<Self> {
         let file = tempfile::tempfile_in(dir);
         file.map(Self).with_context(|| format!("create a temporary file in {}", dir.display()))
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "its callers run on a blocking thread")]
+    pub fn writer(&self) -> Result<SparingFile> {
+        Ok(File::create(self.path())?.into())
     }
 
     /// The path is valid while the spool lives. Every open of it has a position of its own.

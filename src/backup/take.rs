@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
+use balsa_base::headroom::Headroom;
 use balsa_store::snapshot_file::history;
 use balsa_wire::etcd::etcdserverpb::SnapshotRequest;
 use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
@@ -113,7 +114,9 @@ pub async fn snapshot(member: Channel, scratch: &Path, content: Content) -> Resu
         eprintln!("warning: this member of the store has no history, so neither has the backup");
     }
     let mut chunks = response.into_inner();
+    let mut headroom = Headroom::default();
     while let Some(chunk) = timeout(SNAPSHOT_SILENCE, chunks.message()).await?.map_err(plain)? {
+        headroom.admit(&file, chunk.blob.len())?;
         file.write_all(&chunk.blob).await?;
     }
     file.flush().await?;

@@ -18,12 +18,15 @@ use tonic::{Request, Status};
 use crate::cluster::{level, witness};
 use crate::consensus::PeerView;
 use crate::context::MemberContext;
+use crate::maintenance::archive_trimmer::wanted_free;
 use crate::maintenance::slowness;
 use crate::membership::level_hold;
 
 const KEY: &str = "balsa-overview-bin";
 const DAMAGE_KEY: &str = "balsa-damage-bin";
 const ARCHIVE_BYTES_KEY: &str = "balsa-archive-bytes";
+const FREE_BYTES_KEY: &str = "balsa-free-bytes";
+const WANTED_BYTES_KEY: &str = "balsa-wanted-free-bytes";
 const SLOW_KEY: &str = "balsa-slow-bin";
 
 /// The cluster as one member sees it.
@@ -77,6 +80,9 @@ pub struct Report {
     pub damage: Option<String>,
     /// The size of its archive on disk.
     pub archive_bytes: Option<u64>,
+    pub free_bytes: Option<u64>,
+    /// With less free space than this, the member drops history.
+    pub wanted_free_bytes: Option<u64>,
 }
 
 #[doc(hidden)]
@@ -95,9 +101,18 @@ where
     let slow = texts.map(|text| String::from_utf8_lossy(&text).into_owned()).collect();
     let damage = response.metadata().get_bin(DAMAGE_KEY).and_then(|value| value.to_bytes().ok());
     let damage = damage.map(|text| String::from_utf8_lossy(&text).into_owned());
-    let archive_bytes =
-        response.metadata().get(ARCHIVE_BYTES_KEY).and_then(|value| value.to_str().ok()?.parse().ok());
-    Ok(Report { status: response.into_inner(), overview, slow, damage, archive_bytes })
+    let number = |key| response.metadata().get(key)?.to_str().ok()?.parse().ok();
+    let [archive_bytes, free_bytes, wanted_free_bytes] =
+        [ARCHIVE_BYTES_KEY, FREE_BYTES_KEY, WANTED_BYTES_KEY].map(number);
+    Ok(Report {
+        status: response.into_inner(),
+        overview,
+        slow,
+        damage,
+        archive_bytes,
+        free_bytes,
+        wanted_free_bytes,
+    })
 }
 
 pub(crate) fn attach_report(context: &MemberContext, response: &mut MetadataMap) {
@@ -106,6 +121,8 @@ pub(crate) fn attach_report(context: &MemberContext, response: &mut MetadataMap)
     }
     if let Some(disk) = context.mvcc.version().backend.disk_usage() {
         response.insert(ARCHIVE_BYTES_KEY, disk.archive_bytes.into());
+        response.insert(FREE_BYTES_KEY, disk.free_bytes.into());
+        response.insert(WANTED_BYTES_KEY, wanted_free(&disk).into());
     }
     for slow in slowness::find(context) {
         response.append_bin(SLOW_KEY, MetadataValue::from_bytes(slow.to_string().as_bytes()));

@@ -15,7 +15,7 @@ use crate::config::{Config, Settings};
 use crate::consensus::raft_thread::RaftThread;
 use crate::consensus::wal::HostDisk;
 use crate::data_dir;
-use crate::maintenance::reserve;
+use crate::maintenance::{deleted_files, reserve};
 pub use crate::member::StartError;
 use crate::member::{Ground, Member, connector, forced};
 use crate::membership::join::JoinError;
@@ -111,7 +111,7 @@ async fn run_once(
     let early = member.serve_early(&mut ports, &raft_thread);
     let (serves, is_serving) = oneshot::channel();
     let outcome = tokio::select! {
-        outcome = member.serve(config, ports, serves, shutdown) => outcome,
+        outcome = serve_until_deleted(&member, config, ports, serves, shutdown) => outcome,
         error = join::until_etcd_is_met(config, &connector, member.consensus()) => Err(error.into()),
         never = announce(is_serving, ready) => match never {},
         never = reserve::keep(&config.data_dir) => match never {},
@@ -133,6 +133,27 @@ async fn run_once(
         refuse_outdated(settings, ids, &connector).await?;
     }
     outcome
+}
+
+/// A member whose files are gone stops in order too, so that a repair finds its ports free.
+async fn serve_until_deleted(
+    member: &Member,
+    config: &Config,
+    ports: Ports,
+    ready: oneshot::Sender<()>,
+    shutdown: &CancellationToken,
+) -> Result<(), StartError> {
+    let stop = shutdown.child_token();
+    let mut serving = std::pin::pin!(member.serve(config, ports, ready, &stop));
+    let path = tokio::select! {
+        outcome = &mut serving => return outcome,
+        path = deleted_files::notice(&config.data_dir) => path,
+    };
+    stop.cancel();
+    // Any error of the stop follows from the deletion.
+    drop(serving.await);
+    let source = io::Error::new(io::ErrorKind::InvalidData, "its files were deleted while the member ran");
+    Err(StartError::DataDir { path, source })
 }
 
 /// Fails, and so starts a repair, if the other members know this one under other ids.

@@ -139,6 +139,21 @@ fn a_member_that_applies_differently_exits_and_is_repaired_only_with_the_flag() 
 }
 
 #[test]
+fn files_that_are_deleted_under_a_running_member_are_missed() -> Result<()> {
+    let members = &mut start(&["--auto-repair"])?;
+    members.start(ODD, None)?;
+    process::run(Command::new("find").arg(folder(members, ODD)).args(["-name", "*.sst", "-delete"]))?;
+    ensure!(balsactl(members, "verify --cluster").is_err());
+    expect_repair(members, ".sst")?;
+
+    members.process(ODD).stop()?;
+    members.start(ODD, None)?;
+    // The member may create a file meanwhile.
+    eventually("the log is deleted", PATIENCE, || Ok(fs::remove_dir_all(folder(members, ODD).join("wal"))?))?;
+    expect_repair(members, "deleted while the member ran").map(drop)
+}
+
+#[test]
 fn damage_at_rest_is_found_by_verify_by_a_failed_read_and_by_the_schedule() -> Result<()> {
     let members = &mut start(&["--auto-repair"])?;
     change_a_record(&folder(members, ODD), Column::Meta, b"~u")?;

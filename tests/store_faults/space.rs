@@ -124,6 +124,8 @@ fn a_member_on_a_full_disk_refuses_to_defragment_and_is_shrunk_with_its_reserve(
     disk.leave_mib(60)?;
     let refusal = format!("{:#}", load::defragment(&place.endpoint()).expect_err("there is no room"));
     ensure!(refusal.contains("no space: it needs"), "{refusal}");
+    let refusal = format!("{:#}", take_snapshot(place).expect_err("there is no room"));
+    ensure!(refusal.contains("it would leave less than 64 MiB"), "{refusal}");
     fill(place, 6)?;
     disk.leave_mib(3)?;
     let refusal = format!("{:#}", load::defragment(&place.endpoint()).expect_err("the buffers do not fit"));
@@ -178,9 +180,13 @@ fn a_disk_that_the_values_have_filled_is_shrunk_with_the_reserve() -> Result<()>
     fs::remove_file(place.path("output"))?;
 
     let _member = place.start_serving(&mut place.member(&["--log-level=info"]))?;
-    delete_and_compact(place)?;
+    // RocksDB's own merges would copy the deleted values too, and fill the disk again.
+    delete_from_and_compact(place, 10)?;
+    disk.wait_for_free_mib(200)?;
     load::defragment(&place.endpoint())?;
-    disk.wait_for_free_mib(200)
+    let log = text(&place.data_dir().join("member/state/00000001/LOG"));
+    ensure!(log.contains("compaction") && !log.contains("No space left"));
+    Ok(())
 }
 
 #[test]
@@ -196,12 +202,7 @@ fn on_a_tight_disk_a_backup_keeps_the_history_and_a_large_lease_drops_it() -> Re
     load::defragment(&place.endpoint())?;
     disk.leave_mib(280)?;
 
-    load::run(async {
-        let channel = load::connect(&place.endpoint());
-        let mut backup = MaintenanceClient::new(channel).snapshot(SnapshotRequest {}).await?.into_inner();
-        while backup.message().await?.is_some() {}
-        anyhow::Ok(())
-    })?;
+    take_snapshot(place)?;
 
     ensure!(value_at(place, 7, revision)? == value(7));
 
@@ -273,14 +274,15 @@ fn fill_leased(place: &Place, mib: u64, lease: i64) -> Result<i64> {
     })
 }
 
-fn delete_all() -> DeleteRangeRequest {
-    DeleteRangeRequest { range_end: "/big0".into(), ..wire::delete("/big/") }
+fn delete_and_compact(place: &Place) -> Result<()> {
+    delete_from_and_compact(place, 0)
 }
 
-fn delete_and_compact(place: &Place) -> Result<()> {
+fn delete_from_and_compact(place: &Place, first: u64) -> Result<()> {
+    let delete = || DeleteRangeRequest { range_end: "/big0".into(), ..wire::delete(&key(first)) };
     let kv = || KvClient::new(load::connect(&place.endpoint()));
     // On a busy machine it may outlast one request.
-    eventually("the deletion", PATIENCE, || Ok(load::run(async { kv().delete_range(delete_all()).await })?))?;
+    eventually("the deletion", PATIENCE, || Ok(load::run(async { kv().delete_range(delete()).await })?))?;
     let revision = load::put(&place.endpoint(), "compacted", "")?;
     load::run(async { kv().compact(CompactionRequest { revision, physical: true }).await })?;
     Ok(())
@@ -319,4 +321,13 @@ fn gauge(place: &Place, name: &str) -> Result<u64> {
     )?;
     let value = page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
     Ok(value.context("the metric is missing")?.parse::<f64>()? as u64)
+}
+
+fn take_snapshot(place: &Place) -> Result<()> {
+    load::run(async {
+        let channel = load::connect(&place.endpoint());
+        let mut backup = MaintenanceClient::new(channel).snapshot(SnapshotRequest {}).await?.into_inner();
+        while backup.message().await?.is_some() {}
+        anyhow::Ok(())
+    })
 }

@@ -15,6 +15,8 @@ mod compat;
 pub mod flags;
 pub mod grpc_target;
 pub mod head;
+#[doc(hidden)]
+pub mod headroom;
 pub mod http_client;
 #[doc(hidden)]
 pub mod http_server;

@@ -9,6 +9,10 @@ use crate::cluster::machines::Role;
 
 /// A store that has used this much of its quota gets a warning.
 const FULL_PERCENT: i64 = 80;
+/// The next flushes of a member may need this much.
+const FULL_DISK_BYTES: u64 = 64 << 20;
+/// A member that drops history frees a little more than it must, and the warning has to outlast that.
+const DISK_MARGIN_BYTES: u64 = 256 << 20;
 const OLD_BACKUP_HOURS: i64 = 7 * 24;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -126,10 +130,24 @@ impl Diagnosis<'_> {
                 "writes take at least as long; if you did not expect that, check its disk and network";
             self.warn(format!("the member {name} is slow: {}", member.slow.join(", ")), remedy);
         }
+        self.disk(member);
         let percent = member.size_bytes.saturating_mul(100).checked_div(member.quota_bytes).unwrap_or(0);
         if percent >= FULL_PERCENT && store.alarms.is_empty() {
             let remedy = "delete objects and run balsactl defrag, or raise its --quota-backend-bytes";
             self.warn(format!("the member {name} has used {percent}% of its quota"), remedy);
+        }
+    }
+
+    fn disk(&mut self, member: &Member) {
+        let Some((free, wanted)) = member.free_bytes.zip(member.wanted_free_bytes) else { return };
+        let problem = format!("the disk of the member {} has only {} MiB free", member.name, free >> 20);
+        if free < FULL_DISK_BYTES {
+            self.error(problem, "free some space now: the member stops when it cannot write");
+        } else if free < wanted + DISK_MARGIN_BYTES {
+            self.warn(
+                problem,
+                format!("free some space: below {} MiB, all members drop the oldest history", wanted >> 20),
+            );
         }
     }
 

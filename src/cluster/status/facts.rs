@@ -66,6 +66,10 @@ pub struct Member {
     pub slow: Vec<String>,
     /// Describes the damage that its last scrub found.
     pub damage: Option<String>,
+    /// The free space of its disk.
+    pub free_bytes: Option<u64>,
+    /// With less free space than this, all members drop history.
+    pub wanted_free_bytes: Option<u64>,
     pub size_bytes: i64,
     pub quota_bytes: i64,
 }

@@ -89,6 +89,10 @@ fn apply(word: &str, machine: &mut Machine, member: &mut Member, store: &mut Sto
         "behind" => member.lag_entries = Some(5000),
         "damaged" => member.damage = Some("a scrub cannot read its data".to_owned()),
         "slow" => member.slow.push("a round trip to m2 takes 150 ms".to_owned()),
+        "tight-disk" | "full-disk" => {
+            member.free_bytes = Some(if word == "tight-disk" { 300 << 20 } else { 0 });
+            member.wanted_free_bytes = Some(256 << 20);
+        }
         "full" => member.quota_bytes = 10_000_000,
         "NOSPACE" | "CORRUPT" => store.alarms.push(word.to_owned()),
         "foreign" => store.is_foreign = true,

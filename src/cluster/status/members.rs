@@ -21,6 +21,8 @@ struct Answer {
     overview: Option<Overview>,
     slow: Vec<String>,
     damage: Option<String>,
+    free_bytes: Option<u64>,
+    wanted_free_bytes: Option<u64>,
     members: Vec<etcd::Member>,
     /// It served a linearizable read, so it has a majority and has applied all that was committed.
     is_current: bool,
@@ -71,11 +73,11 @@ async fn ask(client: &StoreClient, url: &str, patience: Duration) -> Result<Answ
         async { overview::report(&mut MaintenanceClient::new(channel.clone())).await.map_err(plain) };
     let (status, known, confirmed) =
         tokio::join!(within(patience, status), within(patience, list(false)), within(patience, list(true)));
-    let overview::Report { status, overview, slow, damage, .. } = status?;
+    let overview::Report { status, overview, slow, damage, free_bytes, wanted_free_bytes, .. } = status?;
     let id = status.header.as_ref().map_or(0, |header| header.member_id);
     let is_current = confirmed.is_ok();
     let members = confirmed.or(known).map(|list| list.into_inner().members).unwrap_or_default();
-    Ok(Answer { id, status, overview, slow, damage, members, is_current })
+    Ok(Answer { id, status, overview, slow, damage, free_bytes, wanted_free_bytes, members, is_current })
 }
 
 impl Answers {
@@ -129,6 +131,8 @@ impl Answers {
             lag_entries: seen.and_then(|seen| seen.lag_entries).max(unapplied),
             slow: own.map(|own| own.slow.clone()).unwrap_or_default(),
             damage: own.and_then(|own| own.damage.clone()),
+            free_bytes: own.and_then(|own| own.free_bytes),
+            wanted_free_bytes: own.and_then(|own| own.wanted_free_bytes),
             size_bytes: own.map_or(0, |own| own.status.db_size),
             quota_bytes: own.map_or(0, |own| own.status.db_size_quota),
         }

@@ -102,7 +102,7 @@ pub(super) fn remove_unfinished(backend: &dyn Backend) -> Result<(), BackendErro
     }
     // The replay writes them again, and they may be what filled the disk.
     if from != newest
-        && let Err(error) = backend.defragment_archive()
+        && let Err(error) = backend.defragment_column(Column::Meta)
     {
         tracing::warn!(
             error = &error as &dyn std::error::Error,

@@ -106,9 +106,15 @@ pub trait Backend: Send + Sync + std::fmt::Debug + 'static {
         None
     }
 
-    /// Like [`Backend::defragment`], for the archive alone.
+    /// Like [`Self::defragment`], for one column.
     #[doc(hidden)]
-    fn defragment_archive(&self) -> Result<(), BackendError> {
+    fn defragment_column(&self, _column: Column) -> Result<(), BackendError> {
+        Ok(())
+    }
+
+    /// Fails if a file of the state was deleted. Reads would not notice while it is open.
+    #[doc(hidden)]
+    fn check_files(&self) -> Result<(), BackendError> {
         Ok(())
     }
 

@@ -282,8 +282,24 @@ impl Backend for RocksBackend {
         Ok(())
     }
 
-    fn defragment_archive(&self) -> Result<(), BackendError> {
-        self.rewrite(Column::Meta)
+    fn defragment_column(&self, column: Column) -> Result<(), BackendError> {
+        self.rewrite(column)
+    }
+
+    fn check_files(&self) -> Result<(), BackendError> {
+        let live = || -> Vec<PathBuf> {
+            let tables = self.db.live_files().into_iter().flatten().map(|table| table.name);
+            tables
+                .chain(["CURRENT".to_owned()])
+                .map(|name| self.files.dir.join(name.trim_start_matches('/')))
+                .collect()
+        };
+        // A merge may have replaced a table since it was listed.
+        match live().into_iter().find(|path| matches!(path.try_exists(), Ok(false)) && live().contains(path))
+        {
+            Some(path) => Err(BackendError::Open { path, source: "the file was deleted".into() }),
+            None => Ok(()),
+        }
     }
 
     fn wait_for_open_views(&self, limit: Duration) -> bool {

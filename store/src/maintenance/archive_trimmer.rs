@@ -9,8 +9,8 @@ use tokio_util::sync::CancellationToken;
 use super::archive_room;
 use crate::archive::{policy, timeline};
 use crate::auth::Caller;
-use crate::backend::Backend;
 use crate::backend::space::DiskUsage;
+use crate::backend::{Backend, Column};
 use crate::consensus::leader_stamp::unix_ms_now;
 use crate::consensus::snapshot::SnapshotRoot;
 use crate::context::MemberContext;
@@ -59,7 +59,7 @@ pub async fn run(context: MemberContext, snapshots: SnapshotRoot, shutdown: Canc
 }
 
 /// The archive gives way before the merges of the values have to pause.
-fn wanted_free(disk: &DiskUsage) -> u64 {
+pub(crate) fn wanted_free(disk: &DiskUsage) -> u64 {
     ARCHIVE_LEAVES_FREE_BYTES.max(disk.merge_bytes() + WRITE_HEADROOM_BYTES)
 }
 
@@ -121,7 +121,7 @@ impl Trimmer {
         let tolerated = if disk.free_bytes < wanted_free(&disk) { 0 } else { kept_bytes / 2 };
         if disk.archive_bytes > kept_bytes + tolerated + ARCHIVE_SMALL_BYTES {
             self.context.mvcc.finish_scrub().await;
-            host::spawn_blocking(move || backend.defragment_archive()).await??;
+            host::spawn_blocking(move || backend.defragment_column(Column::Meta)).await??;
             self.has_garbage = false;
         }
         Ok(())

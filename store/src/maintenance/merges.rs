@@ -1,14 +1,17 @@
 //! Pauses RocksDB's own merges of the values while their output would fill the disk.
 //!
 //! RocksDB does not look at the free space first. A merge that takes all of it fails the next write, also after each restart.
+//! Its merges may leave out the files that hold the deletions, so only a rewrite of all values is known to leave little.
 
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use crate::backend::Column;
 use crate::backend::space::{DiskUsage, check_room};
+use crate::backend::{Backend, Column};
 use crate::host;
-use crate::limits::{ARCHIVE_TIGHT_TRIM_INTERVAL, ARCHIVE_TRIM_INTERVAL, TIGHT_DISK_BYTES};
+use crate::limits::{
+    ARCHIVE_TIGHT_TRIM_INTERVAL, ARCHIVE_TRIM_INTERVAL, STATE_KV_WRITE_BUFFER_BYTES, TIGHT_DISK_BYTES,
+};
 use crate::mvcc::Mvcc;
 
 /// Counting the live values reads them, so a paused member rests so many times as long in between.
@@ -16,19 +19,21 @@ const REST_FACTOR: u32 = 20;
 
 pub async fn run(mvcc: Mvcc, shutdown: CancellationToken) {
     let mut had_room = true;
+    let mut rewritten_bytes = 0;
     while let Some(disk) = disk_usage(&mvcc) {
         let began = Instant::now();
         let backend = mvcc.version().backend.clone();
+        let has_room = disk.free_bytes >= disk.merge_bytes();
         let decide = move || {
-            // A merge that leaves little frees space, however large its input is.
-            let has_room = disk.free_bytes >= disk.merge_bytes() || check_room(&*backend, Column::Kv).is_ok();
             backend.allow_merges(has_room);
-            has_room
+            if has_room { 0 } else { rewrite_if_grown(&*backend, rewritten_bytes) }
         };
-        let Ok(has_room) = host::spawn_blocking(decide).await else { return };
+        let Ok(bytes) = host::spawn_blocking(decide).await else { return };
+        let has_rewritten = bytes != rewritten_bytes;
+        rewritten_bytes = bytes;
         if had_room && !has_room {
             tracing::warn!(
-                "the disk has no room for a copy of the values, so their files are not merged: shrink the store, or add space"
+                "the disk has no room for a copy of the values, so their files are merged only if little of them is live: shrink the store, or add space"
             );
         }
         had_room = has_room;
@@ -37,10 +42,24 @@ pub async fn run(mvcc: Mvcc, shutdown: CancellationToken) {
         } else {
             ARCHIVE_TRIM_INTERVAL
         };
-        let rest = if has_room { began.elapsed() } else { began.elapsed() * REST_FACTOR };
+        let rest = if has_rewritten || has_room { began.elapsed() } else { began.elapsed() * REST_FACTOR };
         if shutdown.run_until_cancelled(sleep(interval.max(rest))).await.is_none() {
             return;
         }
+    }
+}
+
+/// Takes and returns the size that the last rewrite has left.
+fn rewrite_if_grown(backend: &dyn Backend, rewritten_bytes: u64) -> u64 {
+    let size = || backend.disk_usage().map_or(0, |disk| disk.column_bytes[Column::Kv as usize]);
+    let has_grown = size() >= rewritten_bytes + STATE_KV_WRITE_BUFFER_BYTES as u64;
+    // A rewrite checks its room too, but only after a flush, which would add a small file at each try.
+    if has_grown
+        && check_room(backend, Column::Kv).and_then(|()| backend.defragment_column(Column::Kv)).is_ok()
+    {
+        size()
+    } else {
+        rewritten_bytes
     }
 }
 

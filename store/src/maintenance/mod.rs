@@ -5,6 +5,7 @@ pub(crate) mod archive_trimmer;
 pub mod auto_compaction;
 pub mod corruption;
 pub mod defragment;
+pub(crate) mod deleted_files;
 pub(crate) mod election_recorder;
 pub mod hash;
 pub(crate) mod merges;

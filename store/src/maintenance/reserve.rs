@@ -52,6 +52,14 @@ fn take_if_tight(data_dir: &Path) -> io::Result<()> {
     Ok(())
 }
 
+/// A directory that is set aside needs no reserve.
+pub fn release(data_dir: &Path) -> io::Result<()> {
+    match fs::remove_file(file(data_dir)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed,
+    }
+}
+
 /// Raft and RocksDB pass on only the text of a cause.
 pub fn advise_if_full(data_dir: &Path, failure: &dyn std::error::Error) {
     let is_tight = FileSystem::of(data_dir).is_some_and(|disk| disk.free_bytes < WRITE_HEADROOM_BYTES);

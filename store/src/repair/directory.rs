@@ -9,6 +9,7 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
+use crate::maintenance::reserve;
 use crate::membership::id_file;
 
 const NEXT: &str = "member.next";
@@ -31,6 +32,7 @@ pub(crate) fn finish(data_dir: &Path) -> io::Result<()> {
     let member_id = found.ids.1;
     if member.try_exists()? && fs::read_dir(&member)?.next().is_some() {
         let aside = data_dir.join(format!("{SET_ASIDE}{member_id:x}"));
+        reserve::release(data_dir)?;
         fs::rename(&member, &aside)?;
         File::open(data_dir)?.sync_all()?;
         tracing::warn!(

@@ -111,6 +111,7 @@ fn run(mvcc: &Mvcc, log_index: u64, has_view: &mpsc::SyncSender<()>) {
     let digest = version.backend.read(|view| {
         // Apply waits for this.
         let _ = has_view.send(());
+        version.backend.check_files()?;
         Ok(digest::of(view, &version, &mut rest))
     });
     let outcome = match digest {

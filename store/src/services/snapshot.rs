@@ -8,6 +8,7 @@
 use std::io::BufWriter;
 use std::time::Instant;
 
+use balsa_base::causes::with_causes;
 use balsa_wire::etcd::etcdserverpb::SnapshotResponse;
 use bytes::Bytes;
 use futures::Stream;
@@ -44,11 +45,21 @@ pub(crate) fn messages(
             Err(error) => {
                 tracing::error!(error = &error as &dyn std::error::Error, "a snapshot file was not made");
                 // A receiver that is gone needs no reason.
-                drop(chunks.send(Err(Status::internal(error.to_string()))).await);
+                drop(chunks.send(Err(status_of(&error))).await);
             }
         }
     });
     ReceiverStream::new(receiver)
+}
+
+fn status_of(error: &FileError) -> Status {
+    let text = with_causes(error);
+    if matches!(error, FileError::Write(cause) if cause.kind() == std::io::ErrorKind::StorageFull) {
+        return Status::resource_exhausted(format!(
+            "{text}; ask another member, or free twice the size of the data on this member's disk"
+        ));
+    }
+    Status::internal(text)
 }
 
 async fn build_and_send(

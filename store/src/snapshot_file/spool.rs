@@ -8,6 +8,7 @@ use std::io::{self, Seek, SeekFrom, Write};
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 
+use balsa_base::headroom::Headroom;
 use nix::fcntl::{FallocateFlags, PosixFadviseAdvice, fallocate, posix_fadvise};
 
 use crate::limits::SNAPSHOT_SYNC_BYTES;
@@ -17,6 +18,7 @@ const STEP_BYTES: u64 = SNAPSHOT_SYNC_BYTES as u64;
 #[derive(Debug)]
 pub struct Spool {
     file: File,
+    headroom: Headroom,
     unsynced_bytes: usize,
     read_bytes: u64,
     freed_bytes: u64,
@@ -25,7 +27,7 @@ pub struct Spool {
 impl Spool {
     /// `file` is empty and has no name.
     pub fn new(file: File) -> Self {
-        Spool { file, unsynced_bytes: 0, read_bytes: 0, freed_bytes: 0 }
+        Spool { file, headroom: Headroom::default(), unsynced_bytes: 0, read_bytes: 0, freed_bytes: 0 }
     }
 
     /// Reads the next bytes. They cannot be read again.
@@ -73,6 +75,7 @@ impl Write for Spool {
             let _ = posix_fadvise(&self.file, 0, 0, PosixFadviseAdvice::POSIX_FADV_DONTNEED);
             self.unsynced_bytes = 0;
         }
+        self.headroom.admit(&self.file, bytes.len())?;
         let written = self.file.write(bytes)?;
         self.unsynced_bytes += written;
         Ok(written)
