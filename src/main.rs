@@ -96,7 +96,7 @@ enum Verb {
     #[command(next_line_help = true)]
     Controllers(Box<balsa_controllers::ControllersArgs>),
     /// Run the controllers for load balancer addresses, nodes and routes, with cloud-controller-manager's flags.
-    CloudControllers(Box<balsa_controllers::cloud::CloudArgs>),
+    CloudControllers(Box<balsa_controllers::args::cloud::CloudArgs>),
     /// Run the scheduler, with kube-scheduler's flags.
     Scheduler(Box<balsa_scheduler::SchedulerArgs>),
     /// Run the node agent, with the kubelet's flags.

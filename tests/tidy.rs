@@ -43,7 +43,7 @@ history: base machinery
 console: base history machinery
 faults: base
 experiments: base chaos-engine client faults history machinery wire workloads
-balsa: experiments console history base client machinery wire store balsactl apiserver schema controllers scheduler ingress network nodeagent
+balsa: experiments console history base client machinery wire store balsactl apiserver schema controller-runtime controllers scheduler ingress network nodeagent
 chaos-engine: base
 workloads: base chaos-engine wire
 lab: base chaos-engine client faults wire workloads

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::Result;
 use balsa_client::shared_codecs::from_value;
 use balsa_client::{Client, Error, Reflector, Scope};
-use balsa_controllers::endpoints::COMPONENTS_MANAGER;
+use balsa_controller_runtime::names::COMPONENTS_MANAGER;
 use balsa_network::metrics_port;
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;

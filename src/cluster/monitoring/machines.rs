@@ -1,6 +1,6 @@
 //! `/balsa/v1/metrics`: the reports of all machines as gauges.
 
-use balsa_apiserver::http::body::{self, Answer};
+use balsa_apiserver::body::{self, Answer};
 use balsa_base::metrics::page::Page;
 
 use crate::cluster::machines::{Record, Report};

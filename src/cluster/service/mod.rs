@@ -16,7 +16,7 @@ mod sync;
 use std::sync::Arc;
 use std::time::Duration;
 
-use balsa_apiserver::http::body::{self, Answer};
+use balsa_apiserver::body::{self, Answer};
 use balsa_apiserver::http::extension::{Call, Extension};
 use balsa_apiserver::request::User;
 use balsa_base::client_faults::ClientFaults;

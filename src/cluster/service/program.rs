@@ -2,7 +2,7 @@
 
 use std::io::SeekFrom;
 
-use balsa_apiserver::http::body::{self, Answer};
+use balsa_apiserver::body::{self, Answer};
 use balsa_apiserver::request::User;
 use balsa_schema::error::ApiError;
 use data_encoding::BASE64;

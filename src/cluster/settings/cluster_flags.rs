@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use balsa_base::flags::duration;
 use balsa_base::flags::kubernetes::gates;
-use balsa_controllers::cloud::AddressRange;
+use balsa_controller_runtime::local_provider::AddressRange;
 use balsa_network::pod_network::Mode;
 use ipnet::IpNet;
 

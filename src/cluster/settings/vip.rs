@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 
 use anyhow::{Result, ensure};
-use balsa_controllers::cloud::AddressRange;
+use balsa_controller_runtime::local_provider::AddressRange;
 
 use crate::cluster::machines::State;
 

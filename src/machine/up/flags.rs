@@ -5,10 +5,11 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use balsa_apiserver::pki;
-use balsa_controllers::cloud::CloudArgs;
-use balsa_controllers::run::LeaderElection;
-use balsa_controllers::{ControllersArgs, ControllersConfig, SchedulerArgs, SchedulerConfig};
+use balsa_controller_runtime::election::LeaderElection;
+use balsa_controllers::args::cloud::CloudArgs;
+use balsa_controllers::{ControllersArgs, ControllersConfig};
 use balsa_nodeagent::config::NodeConfig;
+use balsa_scheduler::{SchedulerArgs, SchedulerConfig};
 use balsa_store::config::parse_urls;
 use clap::{Args, FromArgMatches};
 

@@ -3,7 +3,7 @@
 use anyhow::{Context, Result};
 use balsa_client::shared_codecs::from_value;
 use balsa_client::{Client, ListOptions, Resource};
-use balsa_controllers::local_volume::PROVISIONER;
+use balsa_controller_runtime::names::LOCAL_PROVISIONER;
 use k8s_openapi::api::storage::v1::{CSIDriver, StorageClass};
 use serde_json::{Value, json};
 
@@ -27,10 +27,10 @@ async fn create_missing(client: &Client) -> Result<()> {
     let mut annotations = classes.iter().flat_map(|class| class.metadata.annotations.iter().flatten());
     let has_default = annotations.any(|(name, value)| IS_DEFAULT.contains(&name.as_str()) && value == "true");
     let spec = json!({ "storageCapacity": true, "attachRequired": false });
-    create::<CSIDriver>(client, json!({ "metadata": { "name": PROVISIONER }, "spec": spec })).await?;
+    create::<CSIDriver>(client, json!({ "metadata": { "name": LOCAL_PROVISIONER }, "spec": spec })).await?;
     let class = json!({
         "metadata": { "name": "balsa-local", "annotations": { IS_DEFAULT[0]: (!has_default).to_string() } },
-        "provisioner": PROVISIONER, "volumeBindingMode": "WaitForFirstConsumer",
+        "provisioner": LOCAL_PROVISIONER, "volumeBindingMode": "WaitForFirstConsumer",
     });
     create::<StorageClass>(client, class).await
 }

@@ -1,14 +1,12 @@
 //! Copies the slices in which `balsa up` lists its components into Endpoints, which Prometheus reads by default.
 
 use balsa_client::ObjectKey;
+pub use balsa_controller_runtime::names::COMPONENTS_MANAGER;
 use balsa_controller_runtime::world::{SERVICE, World};
 use k8s_openapi::api::core::v1::{EndpointAddress, EndpointPort, EndpointSubset};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 
 use crate::network::endpointslice::service_key;
-
-/// The `managed-by` label of slices that list Balsa's components, which are not pods. It counts only in `kube-system`.
-pub const COMPONENTS_MANAGER: &str = "components.balsa.local";
 
 pub(super) fn subsets(world: &World, key: &ObjectKey) -> Vec<EndpointSubset> {
     if key.namespace != "kube-system" {

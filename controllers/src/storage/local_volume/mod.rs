@@ -10,6 +10,7 @@ mod reclaim;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::driver::Controller;
+pub use balsa_controller_runtime::names::LOCAL_PROVISIONER as PROVISIONER;
 use balsa_controller_runtime::object::annotation;
 use balsa_controller_runtime::volume::ON_NODE;
 use balsa_controller_runtime::world::action::Action;
@@ -23,7 +24,6 @@ use pool::Pool;
 pub const CONTROLLER: Controller =
     Controller { name: "local-volume-provisioner-controller", workers: 2, keys, plan };
 
-pub const PROVISIONER: &str = "volumes.balsa.local";
 const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 /// Keeps a volume until its data is reclaimed, also when the volume is deleted before its claim.
 const FINALIZER: &str = "volumes.balsa.local/reclaim";

@@ -2,8 +2,8 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 
-use balsa_controllers::args::{CONTROLLERS_PORT, SCHEDULER_PORT};
-use balsa_controllers::cloud;
+use balsa_controller_runtime::flags::{CONTROLLERS_PORT, SCHEDULER_PORT};
+use balsa_controllers::args::cloud;
 
 use super::{Check, Findings, Part, Settings, flags};
 use crate::cluster::settings::KUBELET_PORT;
