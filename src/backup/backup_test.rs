@@ -82,6 +82,16 @@ fn damage_is_found() {
 }
 
 #[tokio::test]
+async fn a_lack_of_scratch_space_is_no_verdict_on_a_backup() {
+    let temporary = tempfile::tempdir().unwrap();
+    let dir = temporary.path();
+    fs::write(dir.join("good"), snapshot()).unwrap();
+    let error = Destination::Folder(dir.into()).read("good", None, &dir.join("missing")).await.err().unwrap();
+    assert!(error.to_string().contains("good was not checked, because it cannot be unpacked in"), "{error}");
+    assert!(super::spool::is_to_blame(&fs::write("/dev/full", "x").unwrap_err().into()));
+}
+
+#[tokio::test]
 async fn both_destinations_keep_list_and_delete() {
     let temporary = tempfile::tempdir().unwrap();
     let (dir, (_mock, endpoint)) = (temporary.path(), Mock::start().await);

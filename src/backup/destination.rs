@@ -10,7 +10,7 @@ use super::archive::{self, Checked};
 use super::folder;
 use super::name::Name;
 use super::s3::{self, S3};
-use super::spool::Spool;
+use super::spool::{self, Spool};
 use crate::backup::age::Secret;
 use crate::cluster::machines::digest::Digest;
 
@@ -67,12 +67,23 @@ impl Destination {
 
     /// Reads and checks a whole backup, with temporary files in `scratch`.
     pub async fn read(&self, name: &str, secret: Option<Secret>, scratch: &Path) -> Result<Checked> {
-        let ((path, copy), scratch) = (self.fetch(name, scratch).await?, scratch.to_owned());
+        let (path, copy) = self.fetch(name, scratch).await?;
+        let folder = scratch.to_owned();
         let checked = spawn_blocking(move || {
             let _copy = copy;
-            archive::read(&path, secret.as_ref(), &scratch)
+            archive::read(&path, secret.as_ref(), &folder)
         });
-        checked.await?.with_context(|| format!("{self}{name} is not a usable backup"))
+        checked.await?.map_err(|error| {
+            let verdict = if spool::is_to_blame(&error) {
+                format!(
+                    "{self}{name} was not checked, because it cannot be unpacked in {}",
+                    scratch.display()
+                )
+            } else {
+                format!("{self}{name} is not a usable backup")
+            };
+            error.context(verdict)
+        })
     }
 
     pub async fn digest(&self, name: &str, scratch: &Path) -> Result<Digest> {

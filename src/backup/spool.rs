@@ -10,10 +10,21 @@ use balsa_base::headroom::SparingFile;
 #[derive(Debug)]
 pub struct Spool(File);
 
+#[derive(Debug, thiserror::Error)]
+#[error("create a temporary file in {0}")]
+struct NotCreated(PathBuf);
+
+/// Tells whether an error says nothing about the data, because there was no place for its copy.
+pub fn is_to_blame(error: &anyhow::Error) -> bool {
+    // The store's errors arrive as text.
+    let text = format!("{error:#}").to_lowercase();
+    error.is::<NotCreated>() || text.contains("no space") || text.contains("disk quota exceeded")
+}
+
 impl Spool {
     pub fn new(dir: &Path) -> Result<Self> {
         let file = tempfile::tempfile_in(dir);
-        file.map(Self).with_context(|| format!("create a temporary file in {}", dir.display()))
+        file.map(Self).with_context(|| NotCreated(dir.to_owned()))
     }
 
     #[expect(clippy::disallowed_methods, reason = "its callers run on a blocking thread")]

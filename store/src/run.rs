@@ -152,7 +152,8 @@ async fn serve_until_deleted(
     stop.cancel();
     // Any error of the stop follows from the deletion.
     drop(serving.await);
-    let source = io::Error::new(io::ErrorKind::InvalidData, "its files were deleted while the member ran");
+    let text = "its files were deleted while the member ran: start it with --auto-repair, or restore a snapshot if no majority is left";
+    let source = io::Error::new(io::ErrorKind::InvalidData, text);
     Err(StartError::DataDir { path, source })
 }
 

@@ -88,8 +88,14 @@ async fn check_and_salvage(layout: &Layout, state: &State) -> Result<Checked> {
         !has_majority_with(&store, &state.identity.name),
         "most members of the store survive, so it needs no recovery: start balsa here, and take lost machines out with balsa node remove"
     );
-    salvage::save_snapshot(layout)
-        .context("read this member's data; if it is damaged, use another survivor or balsa restore")?;
+    salvage::save_snapshot(layout).map_err(|error| {
+        let step = if crate::backup::spool::is_to_blame(&error) {
+            "copy this member's data; free some space on its disk, and try again"
+        } else {
+            "read this member's data; if it is damaged, use another survivor or balsa restore"
+        };
+        error.context(step)
+    })?;
     step::reached("member salvaged");
     let snapshot = read_snapshot(layout)?;
     if let Some((theirs, url)) = newest {

@@ -33,6 +33,7 @@ pub struct Finding {
 /// Returns errors before warnings.
 pub fn diagnose(facts: &Facts) -> Vec<Finding> {
     let mut diagnosis = Diagnosis { facts, findings: Vec::new() };
+    diagnosis.own_disk();
     if !facts.is_running {
         diagnosis.error("balsa does not run on this machine", "start it: systemctl start balsa, or balsa up");
     }
@@ -61,6 +62,29 @@ struct Diagnosis<'a> {
 }
 
 impl Diagnosis<'_> {
+    fn own_disk(&mut self) {
+        let Some(disk) = self.facts.own_disk.as_ref().filter(|disk| disk.free_bytes < FULL_DISK_BYTES) else {
+            return;
+        };
+        let has_reported =
+            |member: &Member| member.name == self.facts.seen_from && member.free_bytes.is_some();
+        if !self
+            .facts
+            .store
+            .as_ref()
+            .is_some_and(|store| store.has_majority && store.members.iter().any(has_reported))
+        {
+            let folder = disk.folder.display();
+            self.error(
+                format!(
+                    "the disk of {folder} has only {} MiB free, which may have stopped the store",
+                    disk.free_bytes >> 20
+                ),
+                format!("free some space first; as a last resort, delete {folder}/reserved-space"),
+            );
+        }
+    }
+
     fn lost_majority(&mut self, store: &Store) {
         if store.members.len() == 1 && !store.is_foreign && !self.facts.is_running {
             return;

@@ -25,11 +25,19 @@ pub struct Facts {
     pub apiservers: Vec<Apiserver>,
     /// A worker has no access to the store.
     pub store: Option<Store>,
+    pub own_disk: Option<OwnDisk>,
     pub machines: Vec<Machine>,
     /// Whether `machines` has all of them. Otherwise it has only the one that asked.
     pub is_complete: bool,
     /// The reason why the API did not return the machines or nodes.
     pub api_error: Option<String>,
+}
+
+/// The disk of this machine's store member, which cannot report it once it has stopped.
+#[derive(Clone, Debug, Serialize)]
+pub struct OwnDisk {
+    pub folder: std::path::PathBuf,
+    pub free_bytes: u64,
 }
 
 #[derive(Clone, Debug, Serialize)]

@@ -64,6 +64,15 @@ pub async fn collect(client: &StoreClient, patience: Duration) -> Store {
     }
 }
 
+/// A witness publishes no client URL, but its machine's client port answers with its status.
+pub async fn complete_witness(client: &StoreClient, url: &str, patience: Duration, member: &mut Member) {
+    let answer =
+        ask(client, url, patience).await.ok().filter(|answer| format!("{:x}", answer.id) == member.id);
+    if let Some(Answer { slow, damage, free_bytes, wanted_free_bytes, .. }) = answer {
+        *member = Member { slow, damage, free_bytes, wanted_free_bytes, ..std::mem::take(member) };
+    }
+}
+
 async fn ask(client: &StoreClient, url: &str, patience: Duration) -> Result<Answer> {
     let channel = &client.channel(url)?;
     let list = |linearizable| async move {

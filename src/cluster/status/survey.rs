@@ -9,7 +9,7 @@ use balsa_client::{Client, ClientConfig, Error, ListOptions};
 use futures::future::{OptionFuture, join_all, select_ok};
 use k8s_openapi::api::core::v1 as core;
 
-use super::facts::{Apiserver, Backup, Certificate, Facts, Machine, Node, Store};
+use super::facts::{Apiserver, Backup, Certificate, Facts, Health, Kind, Machine, Node, OwnDisk, Store};
 use super::{local_report, members};
 use crate::cluster::machines::leaves::{ADMIN, Ca, MACHINE};
 use crate::cluster::machines::{Record, Records, State, StoreClient, certificates, shared_config};
@@ -49,13 +49,15 @@ pub async fn collect(layout: &Layout, patience: Duration) -> Result<Facts> {
     let mut machines = machines(state, &records, &nodes, &apiservers);
     machines.entry(state.identity.name.clone()).or_default().certificate = first_to_end(layout, state);
     let mut store = store.map(|store| Store { is_foreign: state.cluster.has_foreign_store(), ..store });
-    // A member has no name until it has started.
-    for member in
-        store.iter_mut().flat_map(|store| &mut store.members).filter(|member| member.name == member.id)
-    {
-        if let Some(owner) = records.iter().find(|record| member.peer_urls.contains(&record.place.peer_url()))
-        {
+    for member in store.iter_mut().flat_map(|store| &mut store.members) {
+        let is_owner = |record: &&Record| member.peer_urls.contains(&record.place.peer_url());
+        let Some(owner) = records.iter().find(is_owner) else { continue };
+        // A member has no name until it has started.
+        if member.name == member.id {
             member.name = owner.identity.name.clone();
+        }
+        if member.kind == Kind::Witness && member.health == Health::Up {
+            members::complete_witness(&client, &owner.place.store_url(), patience, member).await;
         }
     }
     Ok(Facts {
@@ -66,10 +68,17 @@ pub async fn collect(layout: &Layout, patience: Duration) -> Result<Facts> {
         unconfirmed_endpoint: state.unconfirmed_endpoint(),
         apiservers,
         store,
+        own_disk: own_disk(layout).filter(|_| role.has_member() && !state.cluster.has_foreign_store()),
         machines: machines.into_values().collect(),
         is_complete: role.is_control_plane() && api_error.is_none(),
         api_error,
     })
+}
+
+fn own_disk(layout: &Layout) -> Option<OwnDisk> {
+    let folder = layout.member_dir();
+    let disk = nix::sys::statvfs::statvfs(&folder).ok().filter(|disk| disk.blocks() > 0)?;
+    Some(OwnDisk { folder, free_bytes: disk.blocks_free().saturating_mul(disk.fragment_size()) })
 }
 
 /// The first random byte costs a slow processor much time, which must not count against a server.

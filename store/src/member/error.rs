@@ -36,7 +36,7 @@ pub enum StartError {
     #[error(transparent)]
     Log(#[from] log_store::OpenError),
     #[error(
-        "the data directory {path} holds a state but no raft log: bring the folder wal back, or replace this member"
+        "the data directory {path} holds a state but no raft log: bring the folder wal back, replace this member, or restore a snapshot if it was the only one"
     )]
     LogMissing { path: PathBuf },
     #[error(

@@ -56,7 +56,7 @@ fn status_of(error: &FileError) -> Status {
     let text = with_causes(error);
     if matches!(error, FileError::Write(cause) if cause.kind() == std::io::ErrorKind::StorageFull) {
         return Status::resource_exhausted(format!(
-            "{text}; ask another member, or free twice the size of the data on this member's disk"
+            "{text}; free twice the size of the data on the member's disk"
         ));
     }
     Status::internal(text)
