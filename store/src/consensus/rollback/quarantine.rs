@@ -17,6 +17,7 @@ use crate::consensus::wal::Disk;
 use crate::host;
 
 pub(crate) const FILE: &str = "quarantine";
+const DRAFT: &str = "quarantine.new";
 
 #[derive(Clone)]
 pub(crate) struct Quarantine {
@@ -56,17 +57,31 @@ impl Quarantine {
         consensus.shutdown().await;
     }
 
+    /// The file gets its name after its text. Without the text, the member would not know that it may repair itself.
     async fn save(&self, cause: &Cause) -> io::Result<()> {
-        let this = self.clone();
         let line = cause.to_file();
-        let write = move || {
-            let file = this.disk.create(&this.path(), 0)?;
-            // The name alone is enough, and a full disk may have no room for the text.
-            this.disk.sync_dir(&this.member_dir)?;
+        let write = move |disk: &dyn Disk, dir: &Path| {
+            let file = disk.create(&dir.join(DRAFT), 0)?;
             file.write_all_at(line.as_bytes(), 0)?;
             file.sync_data()
         };
-        host::spawn_blocking(write).await.map_err(io::Error::other)??;
+        let written = self.durably(write).await;
+        // The name alone stops the member, and a full disk may have no room for the text.
+        let name = |disk: &dyn Disk, dir: &Path| {
+            disk.rename(&dir.join(DRAFT), &dir.join(FILE))?;
+            disk.sync_dir(dir)
+        };
+        written.and(self.durably(name).await)
+    }
+
+    async fn durably(
+        &self,
+        work: impl FnOnce(&dyn Disk, &Path) -> io::Result<()> + Send + 'static,
+    ) -> io::Result<()> {
+        let this = self.clone();
+        host::spawn_blocking(move || work(&*this.disk, &this.member_dir))
+            .await
+            .map_err(io::Error::other)??;
         match self.disk.syncing() {
             Some(syncing) => syncing.await,
             None => Ok(()),
