@@ -36,7 +36,8 @@ fn settings(it: &NodeConfig) -> String {
     let containers =
         (it.enforces_cpu_quota, &it.sysctls, it.log_rotation, it.cgroup_driver, it.parallel_pulls());
     let pods = (it.pods.seccomp_default, it.pods.ids_per_pod, it.pods.crash_loop, &it.pods.image_access);
-    format!("{:?}", (node, network, ports, resources, containers, pods))
+    let others = (&it.server, &it.proxy_host, it.event_rate);
+    format!("{:?}", (node, network, ports, resources, containers, pods, others))
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Runs one component alone, with the flags of its upstream counterpart.
+//! Completes single components with code that their own crates cannot have.
 
 pub mod node;
 pub mod store;

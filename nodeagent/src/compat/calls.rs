@@ -31,11 +31,10 @@ pub fn run(
     ready: oneshot::Sender<()>,
     shutdown: CancellationToken,
 ) -> BoxFuture<'static, Result<(), Error>> {
-    crate::run::run_node(
-        NodeConfig { pod_encoder: POD_ENCODER.get().copied(), ..config.into() },
-        ready,
-        shutdown,
-    )
+    Box::pin(async move {
+        let config = NodeConfig { pod_encoder: POD_ENCODER.get().copied(), ..config.into() };
+        crate::run::run_node(config, ready, shutdown).await
+    })
 }
 
 pub fn apply(path: &Path, config: &mut Config) -> Result<(), Error> {
@@ -53,10 +52,12 @@ fn edit<T>(config: &mut Config, change: impl FnOnce(&mut NodeConfig) -> T) -> T 
     result
 }
 
+/// Returns the number of removed sandboxes. The agent must have stopped before.
 pub async fn tear_down(config: &Config) -> Result<usize, Error> {
     teardown::remove_node(&config.clone().into()).await
 }
 
+/// Call it while the pods' folders still exist, since they tell which logs are this node's.
 pub fn remove_logs(config: &Config) {
     teardown::remove_pod_logs(&config.clone().into());
 }

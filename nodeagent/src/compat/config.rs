@@ -58,7 +58,7 @@ pub struct Config {
     pub notes: Vec<String>,
 }
 
-/// Carries the settings that [`Config`] has no field for, in the whole configuration that it was made from.
+/// Keeps a copy of the original `NodeConfig`, so that the settings without a field in [`Config`] survive.
 #[derive(Clone, Default)]
 pub struct ResourceSettings {
     origin: Option<Box<NodeConfig>>,
@@ -85,7 +85,7 @@ impl Config {
     }
 }
 
-/// Both directions copy the same fields, which no function can name.
+/// A macro, so that both directions share one list of fields.
 macro_rules! conversions {
     ($($field:ident)*) => {
         impl From<NodeConfig> for Config {

@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
-/// It is written back as it was read, with the fields of newer releases.
+/// Keeps the JSON that it was read from, so that a write preserves the fields of newer releases.
 pub struct Decoded<T> {
     json: Arc<Value>,
     typed: Result<Arc<T>, Arc<serde_json::Error>>,
@@ -28,6 +28,11 @@ impl<T: DeserializeOwned> Decoded<T> {
 impl<T> Decoded<T> {
     pub fn get(&self) -> Result<&T> {
         self.typed.as_deref().map_err(|error| error.clone().into())
+    }
+
+    /// Reads one field, even if others are unreadable.
+    pub fn field<F: DeserializeOwned>(&self, name: &str) -> Option<F> {
+        F::deserialize(&self.json[name]).ok()
     }
 
     pub fn ok(&self) -> Option<&T> {

@@ -176,7 +176,7 @@ impl Status {
 
 impl<const OF_CLUSTER: bool> Experiment<OF_CLUSTER> {
     pub fn is_finished(&self) -> bool {
-        self.status().is_some_and(|status| status.phase == Phase::Finished)
+        self.status.as_ref().and_then(|status| status.field("phase")) == Some(Phase::Finished)
     }
 
     pub fn is_stopped(&self) -> bool {

@@ -27,7 +27,7 @@ pub struct Object<S: HasStatus, const OF_CLUSTER: bool = false> {
     pub metadata: ObjectMeta,
     pub spec: Decoded<S>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    status: Option<Decoded<S::Status>>,
+    pub status: Option<Decoded<S::Status>>,
 }
 
 impl<S: HasStatus, const OF_CLUSTER: bool> Clone for Object<S, OF_CLUSTER> {

@@ -89,10 +89,7 @@ impl Controller {
     async fn round(&self, site: &dyn Site) -> Duration {
         let mut strikes = HashMap::<String, Vec<_>>::new();
         for strike in self.strikes.list() {
-            strikes
-                .entry(strike.spec.ok().map(|spec| spec.order.experiment.clone()).unwrap_or_default())
-                .or_default()
-                .push(strike);
+            strikes.entry(strike.spec.field("experiment").unwrap_or_default()).or_default().push(strike);
         }
         let (mut experiments, mut running, mut steps) =
             (self.experiments.list(), HashMap::<&str, usize>::new(), Vec::new());
@@ -103,7 +100,7 @@ impl Controller {
                 .filter(|one| !one.is_finished())
                 .map(|one| Arc::new(one.cast())),
         );
-        experiments.sort_by_key(|experiment| (experiment.status().is_none(), experiment.created()));
+        experiments.sort_by_key(|experiment| (experiment.status.is_none(), experiment.created()));
         for experiment in experiments.iter().filter(|experiment| !experiment.is_finished()) {
             let ahead = *running.entry(experiment.namespace()).and_modify(|count| *count += 1).or_default();
             let mut own = strikes.remove(experiment.uid()).unwrap_or_default();
