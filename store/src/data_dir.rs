@@ -34,7 +34,7 @@ type IsOwn = fn(&str) -> bool;
 
 /// The files that a member without the file `id` may have left in the folders of `member`.
 const OWN_FILES: &[(&str, IsOwn)] = &[
-    ("", |name| name == id_file::UNFINISHED || name == quarantine::FILE),
+    ("", |name| name == id_file::UNFINISHED || name.starts_with(quarantine::FILE)),
     ("wal", wal::is_own),
     ("snap", snapshot::is_own),
     ("state", |name| name.starts_with(rocks::POINTER_FILE)),

@@ -17,7 +17,7 @@ use crate::consensus::wal::HostDisk;
 use crate::data_dir;
 use crate::maintenance::{deleted_files, reserve};
 pub use crate::member::StartError;
-use crate::member::{Ground, Member, connector, forced};
+use crate::member::{Ground, Member, connector, forced, foreign};
 use crate::membership::join::JoinError;
 use crate::membership::{id_file, join};
 use crate::net::connect::Connector;
@@ -64,6 +64,11 @@ async fn run_and_repair(
     let mut ready = Some(ready);
     // A repair fails once the directory was set aside a few times.
     while let Err(error) = run_once(&settings, &mut ready, &shutdown).await {
+        if !settings.auto_repair && error.is_data_loss() {
+            tracing::error!(
+                "this member has lost data: start it with --auto-repair, or restore a snapshot if no majority is left"
+            );
+        }
         if !settings.auto_repair || !may_repair(&settings.config, &error) {
             return Err(error);
         }
@@ -110,8 +115,10 @@ async fn run_once(
     mark_started(config, ids)?;
     let early = member.serve_early(&mut ports, &raft_thread);
     let (serves, is_serving) = oneshot::channel();
+    let stop = shutdown.child_token();
+    let unfit = until_directory_is_unfit(settings, ids, &member, &connector);
     let outcome = tokio::select! {
-        outcome = serve_until_deleted(&member, config, ports, serves, shutdown) => outcome,
+        outcome = serve_until(unfit, member.serve(config, ports, serves, &stop), &stop) => outcome,
         error = join::until_etcd_is_met(config, &connector, member.consensus()) => Err(error.into()),
         never = announce(is_serving, ready) => match never {},
         never = reserve::keep(&config.data_dir) => match never {},
@@ -135,26 +142,39 @@ async fn run_once(
     outcome
 }
 
-/// A member whose files are gone stops in order too, so that a repair finds its ports free.
-async fn serve_until_deleted(
-    member: &Member,
-    config: &Config,
-    ports: Ports,
-    ready: oneshot::Sender<()>,
-    shutdown: &CancellationToken,
+/// The member stops in order after `refusal` too, so that a repair finds its ports free.
+async fn serve_until(
+    refusal: impl Future<Output = StartError>,
+    serving: impl Future<Output = Result<(), StartError>>,
+    stop: &CancellationToken,
 ) -> Result<(), StartError> {
-    let stop = shutdown.child_token();
-    let mut serving = std::pin::pin!(member.serve(config, ports, ready, &stop));
-    let path = tokio::select! {
+    let mut serving = std::pin::pin!(serving);
+    let error = tokio::select! {
         outcome = &mut serving => return outcome,
-        path = deleted_files::notice(&config.data_dir) => path,
+        error = refusal => error,
     };
     stop.cancel();
-    // Any error of the stop follows from the deletion.
+    // Any error of the stop follows from the first one.
     drop(serving.await);
-    let text = "its files were deleted while the member ran: start it with --auto-repair, or restore a snapshot if no majority is left";
-    let source = io::Error::new(io::ErrorKind::InvalidData, text);
-    Err(StartError::DataDir { path, source })
+    Err(error)
+}
+
+async fn until_directory_is_unfit(
+    settings: &Settings,
+    ids: (u64, u64),
+    member: &Member,
+    connector: &Connector,
+) -> StartError {
+    let data_dir = &settings.config.data_dir;
+    tokio::select! {
+        path = deleted_files::notice(data_dir) => {
+            let text = "its files were deleted while the member ran";
+            StartError::DataDir { path, source: io::Error::new(io::ErrorKind::InvalidData, text) }
+        }
+        source = foreign::notice(settings, ids, member.mvcc(), connector) => {
+            StartError::DataDir { path: data_dir.join("member"), source }
+        }
+    }
 }
 
 /// Fails, and so starts a repair, if the other members know this one under other ids.

@@ -61,6 +61,10 @@ impl Members {
         self.place(member).join("data")
     }
 
+    pub fn peer_url(&self, member: usize) -> String {
+        self.urls[member].peer.clone()
+    }
+
     pub fn endpoint(&self, member: usize) -> String {
         self.urls[member].client.clone()
     }

@@ -268,6 +268,33 @@ fn a_foreign_disk_a_possible_only_copy_and_a_removed_member_are_left_alone() -> 
 }
 
 #[test]
+fn a_member_on_a_foreign_disk_stops_when_its_peers_start_later() -> Result<()> {
+    let members = &mut start(&["--auto-repair"])?;
+    let refusal = format!("but m2 is member {:x}", odd_id(members)?);
+    let snapshot = members.data_dir(ODD).with_extension("snapshot");
+    balsactl(members, &format!("snapshot save {}", snapshot.display()))?;
+    let own_url = members.peer_url(ODD);
+    let same_place =
+        format!("--name=m2 --initial-cluster=m2={own_url} --initial-advertise-peer-urls={own_url}");
+    members.process(SECOND).stop()?;
+    for flags in ["--name=default", &same_place] {
+        members.process(FIRST).stop()?;
+        let data_dir = members.data_dir(ODD);
+        fs::remove_dir_all(&data_dir)?;
+        balsactl(
+            members,
+            &format!("snapshot restore {} --data-dir={} {flags}", snapshot.display(), data_dir.display()),
+        )?;
+        members.start(ODD, None)?;
+
+        members.spawn(FIRST, None)?;
+
+        expect_exit(members, &refusal).context(flags.to_owned())?;
+    }
+    Ok(())
+}
+
+#[test]
 fn a_member_that_lacks_any_of_its_files_is_repaired() -> Result<()> {
     let members = &mut start(&["--auto-repair"])?;
     for damage in

@@ -43,8 +43,12 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
             Err(failure) => findings.push(format!("{endpoint} does not answer: {}", failure.text)),
         }
     }
+    let is_denial = |finding: &String| finding.ends_with(&balsa_store::Error::PermissionDenied.to_string());
+    if members.is_empty() && !findings.iter().any(is_denial) {
+        return Err(Failure::error(format!("nothing was compared: {}", findings.join("; "))));
+    }
     hash(flags, &mut members, &mut findings).await;
-    if findings.iter().any(|finding| finding.ends_with(&balsa_store::Error::PermissionDenied.to_string())) {
+    if findings.iter().any(is_denial) {
         return Err(Failure::error("verify needs the role root"));
     }
     findings.extend(judge(&members));

@@ -2,6 +2,7 @@
 
 mod error;
 pub(crate) mod forced;
+pub(crate) mod foreign;
 mod serve;
 mod start;
 

@@ -1,6 +1,5 @@
 //! Puts a member together, from its disk outwards: log and state, raft, what looks after them, what requests need.
 
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,13 +41,12 @@ use crate::maintenance::defragment::Defragmenter;
 use crate::maintenance::quota::Quota;
 use crate::maintenance::{archive_trimmer, election_recorder, merges, slowness};
 use crate::membership::probe::Probe;
-use crate::membership::{LeaderMembers, Rules, Steward, join};
+use crate::membership::{LeaderMembers, Rules, Steward};
 use crate::metrics::Metrics;
 use crate::middleware::rpc_stats::RpcStats;
 use crate::mvcc::Mvcc;
 use crate::net::connect::Connector;
 use crate::net::tls;
-use crate::repair::known_peers;
 use crate::services::Shared;
 
 /// Opens the state; the token counts how long it is open.
@@ -117,7 +115,9 @@ impl Member {
         applier.enable_scrubs();
         mvcc.set_compaction_pace(settings.compaction_pace);
         if let Some(connector) = probed_by.as_ref().filter(|_| !pristine && !is_forced) {
-            refuse_foreign(settings, (cluster_id, member_id), &mvcc, connector).await.map_err(unusable)?;
+            super::foreign::refuse(settings, (cluster_id, member_id), &mvcc, connector)
+                .await
+                .map_err(unusable)?;
         }
         let simple_tokens = SimpleTokens::new(config.access.token_ttl);
         applier.set_tokens(simple_tokens.clone());
@@ -285,35 +285,6 @@ fn start_maintenance(
     }
     if let Some(interval) = config.compact_hash_check_interval {
         tracker.spawn_boxed(checker().run_compactions(interval, stop.clone()));
-    }
-}
-
-/// Fails if the data directory, which has `ids`, is that of another member or cluster.
-async fn refuse_foreign(
-    settings: &config::Settings,
-    ids: (u64, u64),
-    mvcc: &Mvcc,
-    connector: &Connector,
-) -> io::Result<()> {
-    let config = &settings.config;
-    if may_be_foreign(config, ids.1, mvcc)
-        && let Some((cluster_id, member_id)) =
-            join::other_ids(config, ids, &known_peers::all(settings), connector).await
-    {
-        return Err(io::Error::other(format!(
-            "it belongs to member {:x} of cluster {:x}, but {} is member {member_id:x} of cluster {cluster_id:x}: bring back that member's directory, or move this one away and replace the member",
-            ids.1, ids.0, config.name
-        )));
-    }
-    Ok(())
-}
-
-/// Whether neither the state nor the flags connect this id with this member's URLs.
-fn may_be_foreign(config: &Config, member_id: u64, mvcc: &Mvcc) -> bool {
-    match mvcc.members().get(member_id) {
-        Some(own) => !config.own_peer_urls().iter().any(|url| own.peer_urls.contains(url)),
-        // A young member may not have flushed its state.
-        None => member_id != config.own_id(),
     }
 }
 

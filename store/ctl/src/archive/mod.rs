@@ -127,6 +127,9 @@ async fn forget(flags: &Flags, mut past: Past<'_>, name: &str) -> Result<(), Fai
     if flags.format() == Format::Json {
         return say(format!("{}\n", serde_json::json!({ "changes": changes })));
     }
+    if changes == 0 {
+        return say("the archive has no change of that key; forget takes one whole key, not a prefix\n");
+    }
     say(format!(
         "archived changes dropped: {changes}. The key's versions since the last compaction stay until the next one\n"
     ))
