@@ -239,7 +239,8 @@ impl Image {
                 content[*at..at + bytes.len()].copy_from_slice(bytes);
             }
             Op::Create { path, file, bytes } => {
-                self.files.entry(*file).or_default().resize(*bytes, 0);
+                // Its content may have been synced before its name.
+                self.files.entry(*file).or_insert_with(|| vec![0; *bytes]);
                 self.names.insert(path.clone(), *file);
             }
             Op::Rename { from, to } => {
