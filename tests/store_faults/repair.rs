@@ -268,7 +268,7 @@ fn a_foreign_disk_a_possible_only_copy_and_a_removed_member_are_left_alone() -> 
 }
 
 #[test]
-fn a_member_on_a_foreign_disk_stops_when_its_peers_start_later() -> Result<()> {
+fn a_peer_that_starts_later_stops_a_member_on_a_foreign_disk_but_not_a_restored_one() -> Result<()> {
     let members = &mut start(&["--auto-repair"])?;
     let refusal = format!("but m2 is member {:x}", odd_id(members)?);
     let snapshot = members.data_dir(ODD).with_extension("snapshot");
@@ -277,20 +277,25 @@ fn a_member_on_a_foreign_disk_stops_when_its_peers_start_later() -> Result<()> {
     let same_place =
         format!("--name=m2 --initial-cluster=m2={own_url} --initial-advertise-peer-urls={own_url}");
     members.process(SECOND).stop()?;
-    for flags in ["--name=default", &same_place] {
-        members.process(FIRST).stop()?;
+    let restore = |members: &Members, flags: &str| {
         let data_dir = members.data_dir(ODD);
         fs::remove_dir_all(&data_dir)?;
         balsactl(
             members,
             &format!("snapshot restore {} --data-dir={} {flags}", snapshot.display(), data_dir.display()),
-        )?;
-        members.start(ODD, None)?;
+        )
+    };
+    members.process(FIRST).stop()?;
+    restore(members, "--name=default")?;
+    members.start(ODD, None)?;
 
-        members.spawn(FIRST, None)?;
+    members.spawn(FIRST, None)?;
 
-        expect_exit(members, &refusal).context(flags.to_owned())?;
-    }
+    expect_exit(members, &refusal)?;
+
+    restore(members, &same_place)?;
+    members.start(ODD, None)?;
+    ensure!(load::get(&members.endpoint(ODD), KEY)?.as_deref() == Some(VALUE));
     Ok(())
 }
 

@@ -1,6 +1,7 @@
 //! Notices a data directory that belongs to another member or cluster than the flags say.
 //!
 //! Flags may simply be out of date, so only a peer that knows this member under other ids proves it.
+//! A directory with this member's own URL is never refused: it may come from a restore, and the peer from the former cluster.
 
 use std::io;
 
@@ -22,14 +23,12 @@ pub(crate) async fn refuse(
     connector: &Connector,
 ) -> io::Result<()> {
     let config = &settings.config;
-    let has_other_urls = has_other_urls(config, ids.1, mvcc);
-    if (has_other_urls || is_alone_despite_flags(config, mvcc))
+    if has_other_urls(config, ids.1, mvcc)
         && let Some((cluster_id, member_id)) =
             join::other_ids(config, ids, &known_peers::all(settings), connector).await
-        && (has_other_urls || cluster_id != ids.0)
     {
         return Err(io::Error::other(format!(
-            "it belongs to member {:x} of cluster {:x}, but {} is member {member_id:x} of cluster {cluster_id:x}: bring back that member's directory, or move this one away and replace the member; if the directory is right, correct --initial-cluster",
+            "it belongs to member {:x} of cluster {:x}, but {} is member {member_id:x} of cluster {cluster_id:x}: bring back that member's directory, or move this one away and replace the member",
             ids.1, ids.0, config.name
         )));
     }
@@ -50,7 +49,7 @@ pub(crate) async fn notice(
         // With that flag, the operator has chosen this directory. A joining member has not received its own record yet.
         if config.force_new_cluster
             || mvcc.members().get(ids.1).is_none()
-            || !(has_other_urls(config, ids.1, mvcc) || is_alone_despite_flags(config, mvcc))
+            || !has_other_urls(config, ids.1, mvcc)
         {
             continue;
         }
@@ -71,9 +70,4 @@ fn has_other_urls(config: &Config, member_id: u64, mvcc: &Mvcc) -> bool {
         // A young member may not have flushed its state.
         None => member_id != config.own_id(),
     }
-}
-
-/// A single-member trial may have left its directory, under the same name and URL.
-fn is_alone_despite_flags(config: &Config, mvcc: &Mvcc) -> bool {
-    config.initial_cluster.len() > 1 && mvcc.members().iter().count() == 1
 }
