@@ -20,6 +20,8 @@ use super::digest::Digest;
 const DOMAIN: &str = "balsa upgrade order\n";
 /// An order ends before the lock under which it was given.
 pub const LIFE: Duration = Duration::from_secs(60);
+/// Machines of earlier releases answer with this text too.
+const EXPIRED: &str = "the order has expired: check the machines' clocks, and try again";
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Order {
@@ -118,12 +120,17 @@ impl Action {
 }
 
 impl Terms {
+    /// Whether `error` means that the machine was too busy to read the order in time, and not that its clock is wrong.
+    pub(crate) fn was_read_late(&self, error: &anyhow::Error, now: Timestamp) -> bool {
+        now > self.not_after && error.root_cause().to_string() == EXPIRED
+    }
+
     /// Returns `None` for an order to another machine or run, such as the one that caused this start.
     pub fn action_for(self, machine: &str, progress: &Progress, now: Timestamp) -> Result<Option<Action>> {
         if self.machine != machine || Some(self.run) != progress.run {
             return Ok(None);
         }
-        ensure!(now <= self.not_after, "the order has expired: check the machines' clocks, and try again");
+        ensure!(now <= self.not_after, EXPIRED);
         Ok(Some(self.action))
     }
 }
@@ -168,5 +175,17 @@ mod tests {
     #[test]
     fn a_path_is_no_digest() {
         assert!(serde_json::from_value::<Digest>(format!("{:/>64}", "usr/bin").into()).is_err());
+    }
+
+    #[test]
+    fn a_busy_machine_is_told_apart_from_one_with_a_wrong_clock() {
+        let not_after = Timestamp::now();
+        let terms = || Terms { machine: "w1".into(), run: "r1".into(), not_after, action: Action::Finish };
+        let progress = Progress { run: Some("r1".into()), ..Progress::default() };
+        let expired = terms().action_for("w1", &progress, not_after + LIFE).unwrap_err();
+
+        assert!(terms().was_read_late(&expired, not_after + LIFE));
+        assert!(!terms().was_read_late(&expired, not_after - LIFE));
+        assert!(!terms().was_read_late(&anyhow::anyhow!("the disk is full"), not_after + LIFE));
     }
 }

@@ -169,17 +169,23 @@ impl Rollout<'_> {
             .run
             .clone()
             .with_context(|| format!("{name} takes no orders"))?;
+        let mut terms = Terms { machine: name.to_owned(), run, not_after: Timestamp::MIN, action };
+        match self.issue(&mut terms).await {
+            // The machine was still fetching the program for an interrupted command.
+            Err(error) if terms.was_read_late(&error, Timestamp::now()) => self.issue(&mut terms).await,
+            outcome => outcome,
+        }
+    }
+
+    /// Sets the deadline of `terms`.
+    async fn issue(&self, terms: &mut Terms) -> Result<Progress> {
         self.lock.confirm().await?;
-        let terms = Terms {
-            machine: name.to_owned(),
-            run,
-            not_after: Timestamp::now() + upgrade_order::LIFE,
-            action,
-        };
-        let order = Order::sign(&terms, &certificates::read(&self.admin.layout.key(Ca::Cluster.stem()))?)?;
+        terms.not_after = Timestamp::now() + upgrade_order::LIFE;
+        let name = &terms.machine;
+        let order = Order::sign(terms, &certificates::read(&self.admin.layout.key(Ca::Cluster.stem()))?)?;
         self.post(name, Some(&order)).await?;
         crate::host::step::reached(&format!("{name} has an order (restart: {})", terms.action.restarts()));
-        let outcome = retry(self.upgrade.timeout, async || self.outcome(&terms, &order).await).await;
+        let outcome = retry(self.upgrade.timeout, async || self.outcome(terms, &order).await).await;
         outcome.flatten().with_context(|| format!("the upgrade stops at {name}"))
     }
 
