@@ -5,7 +5,9 @@ pub(crate) mod catch_up;
 mod commands;
 pub(crate) mod globals;
 
-// It was released with these traits, which its private fields no longer imply.
+// They were released with these traits, which their private fields no longer imply.
+impl std::panic::UnwindSafe for crate::consensus::peers::Stamp {}
+impl std::panic::RefUnwindSafe for crate::consensus::peers::Stamp {}
 impl std::panic::UnwindSafe for crate::consensus::state_machine::StateMachine {}
 impl std::panic::RefUnwindSafe for crate::consensus::state_machine::StateMachine {}
 

@@ -234,6 +234,9 @@ pub const SLOW_READ_BARRIER: Duration = Duration::from_millis(500);
 /// rollback stays unheard after a partition has healed.
 pub(crate) const MARK_EXCHANGE_INTERVAL: Duration = Duration::from_secs(4);
 
+/// A member counts as a stranger for this long after its last call. A refused member repeats its calls well within that.
+pub(crate) const STRANGER_MEMORY: Duration = Duration::from_secs(5);
+
 /// Between two writes of changed marks to the page cache. A killed process forgets the acknowledgements of this long.
 pub(crate) const MARK_WRITE_INTERVAL: Duration = Duration::from_millis(50);
 

@@ -17,7 +17,8 @@ use crate::consensus::wal::HostDisk;
 use crate::data_dir;
 use crate::maintenance::{deleted_files, reserve};
 pub use crate::member::StartError;
-use crate::member::{Ground, Member, connector, forced, foreign};
+use crate::member::foreign::ForeignCheck;
+use crate::member::{Ground, Member, connector, forced};
 use crate::membership::join::JoinError;
 use crate::membership::{id_file, join};
 use crate::net::connect::Connector;
@@ -166,12 +167,13 @@ async fn until_directory_is_unfit(
     connector: &Connector,
 ) -> StartError {
     let data_dir = &settings.config.data_dir;
+    let check = ForeignCheck { settings, ids, mvcc: member.mvcc(), connector };
     tokio::select! {
         path = deleted_files::notice(data_dir) => {
             let text = "its files were deleted while the member ran";
             StartError::DataDir { path, source: io::Error::new(io::ErrorKind::InvalidData, text) }
         }
-        source = foreign::notice(settings, ids, member.mvcc(), connector) => {
+        source = check.until_refused(member) => {
             StartError::DataDir { path: data_dir.join("member"), source }
         }
     }
@@ -186,8 +188,9 @@ async fn refuse_outdated(
     if !settings.auto_repair {
         return Ok(());
     }
-    let known = join::other_ids(&settings.config, ids, &repair::known_peers::all(settings), connector).await;
-    known.map_or(Ok(()), |(_, member_id)| Err(JoinError::AlreadyBootstrapped(member_id)))
+    let known = join::known_ids(&settings.config, &repair::known_peers::all(settings), connector).await;
+    join::other_ids(&known, ids)
+        .map_or(Ok(()), |(_, member_id)| Err(JoinError::AlreadyBootstrapped(member_id)))
 }
 
 async fn announce(is_serving: oneshot::Receiver<()>, ready: &mut Option<oneshot::Sender<()>>) -> Infallible {

@@ -15,6 +15,7 @@ use crate::archive::recorder::Recorder;
 use crate::auth::SimpleTokens;
 use crate::backend::{Backend, BackendError, Column, WriteBatch};
 use crate::cluster::level::{self, TooNew};
+use crate::cluster::lineage::Lineage;
 use crate::error::Error;
 use crate::failpoint::{self, Point};
 use crate::lease::Lessor;
@@ -200,6 +201,10 @@ impl Applier {
         self.core.batch_level = batch.level().max(in_force);
         if batch.level() > in_force {
             members::raise_level(&mut self.core, batch.level());
+        }
+        if in_force < level::INTEGRITY && batch.level() >= level::INTEGRITY {
+            let unix_ms = batch.commands.first().map_or(0, |command| command.base.unix_ms);
+            members::set_lineage(&mut self.core, Lineage { log_index, unix_ms });
         }
         let mut replies = Vec::with_capacity(batch.commands.len());
         for command in &batch.commands {

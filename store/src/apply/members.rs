@@ -8,6 +8,7 @@ use prost::Message;
 use super::command::{Core, Reply};
 use crate::backend::Column;
 use crate::cluster::MemberTable;
+use crate::cluster::lineage::Lineage;
 use crate::error::Error;
 use crate::mvcc::{codec, load};
 
@@ -60,6 +61,13 @@ pub fn raise_level(core: &mut Core, level: u32) {
     let mut members = core.writer.members().clone();
     members.raise_level(level);
     core.writer.batch().put(Column::Meta, load::LEVEL_IN_FORCE, codec::i64_value(i64::from(level)));
+    core.writer.set_members(members);
+}
+
+pub(super) fn set_lineage(core: &mut Core, lineage: Lineage) {
+    let mut members = core.writer.members().clone();
+    members.lineage = Some(lineage);
+    core.writer.batch().put(Column::Meta, load::LINEAGE, lineage.to_string().into_bytes());
     core.writer.set_members(members);
 }
 

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use balsa_wire::store::{MemberAttributes, MemberRecord};
 
+use super::lineage::Lineage;
 use super::witness;
 use crate::error::Error;
 
@@ -16,12 +17,13 @@ pub struct MemberTable {
     removed: BTreeSet<u64>,
     /// In force: see [`super::level`].
     level: u32,
+    pub(crate) lineage: Option<Lineage>,
 }
 
 impl MemberTable {
     pub fn new(members: impl IntoIterator<Item = MemberRecord>, removed: BTreeSet<u64>) -> Self {
         let members = members.into_iter().map(|member| (member.member_id, member)).collect();
-        MemberTable { members, removed, level: 0 }
+        MemberTable { members, removed, level: 0, lineage: None }
     }
 
     /// The level that a member needs to take part.

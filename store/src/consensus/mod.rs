@@ -147,6 +147,12 @@ pub trait Consensus: Send + Sync + 'static {
     #[doc(hidden)]
     fn note_misdirected(&self, _from: u64, _target: u64) {}
 
+    /// Fails if `lineage`, from the stamp of member `from`, is not that of this member's cluster.
+    #[doc(hidden)]
+    fn check_lineage(&self, _from: u64, _lineage: &str) -> Result<(), Error> {
+        Ok(())
+    }
+
     /// A channel to the services of member `id`; `None` if there is no such member.
     #[doc(hidden)]
     fn member_channel(&self, _id: u64) -> Option<StampedChannel> {

@@ -52,6 +52,8 @@ pub const TARGET_KEY: &str = "balsa-target";
 pub const FROM_KEY: &str = "balsa-from";
 /// The first of the caller's `--advertise-peer-urls`, if it has any.
 const FROM_URL_KEY: &str = "balsa-from-url";
+/// Absent below cluster version 3.
+const LINEAGE_KEY: &str = "balsa-lineage";
 
 /// The error that a removed member gets; etcd's text.
 pub const REMOVED: &str = "the member has been permanently removed from the cluster";
@@ -174,6 +176,10 @@ impl Peers {
         self.inner.addresses.clone()
     }
 
+    pub(super) fn cluster_id(&self) -> u64 {
+        self.inner.cluster_id
+    }
+
     pub(super) fn table(&self) -> Arc<MemberTable> {
         self.inner.table.borrow().clone()
     }
@@ -251,6 +257,7 @@ impl Peers {
             target: target.into(),
             from: self.inner.own_id.into(),
             from_url: self.own_url.clone(),
+            table: self.inner.table.clone(),
         }
     }
 
@@ -309,6 +316,8 @@ pub struct Stamp {
     target: MetadataValue<Ascii>,
     from: MetadataValue<Ascii>,
     from_url: Option<MetadataValue<Ascii>>,
+    /// A client may be older than the lineage.
+    table: watch::Receiver<Arc<MemberTable>>,
 }
 
 impl Interceptor for Stamp {
@@ -318,6 +327,11 @@ impl Interceptor for Stamp {
         request.metadata_mut().insert(FROM_KEY, self.from.clone());
         if let Some(url) = &self.from_url {
             request.metadata_mut().insert(FROM_URL_KEY, url.clone());
+        }
+        if let Some(lineage) = self.table.borrow().lineage {
+            request
+                .metadata_mut()
+                .insert(LINEAGE_KEY, lineage.to_string().parse().expect("a lineage is ASCII"));
         }
         Ok(request)
     }
@@ -355,6 +369,9 @@ impl Interceptor for StampCheck {
             return Err(Error::MemberNotFound.into());
         }
         let from = number(FROM_KEY);
+        if let Some((from, lineage)) = from.zip(text(LINEAGE_KEY)) {
+            self.consensus.check_lineage(from, lineage)?;
+        }
         if from.is_some_and(|from| self.is_removed(from)) {
             return Err(Status::permission_denied(REMOVED));
         }

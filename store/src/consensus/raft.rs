@@ -23,6 +23,7 @@ use super::proposer::{CommandResult, Queued};
 use super::read_index::Reader;
 use super::rollback::cause::Cause;
 use super::rollback::guard::Guard;
+use super::rollback::strangers;
 use super::state_machine::StateMachine;
 use super::types::{LeaderId, LogId, TypeConfig};
 use super::write_clock::WriteClock;
@@ -30,6 +31,7 @@ use super::{
     Answer, Consensus, Leadership, MemberNode, Members, PeerView, Progress, Reconfiguration, Routes, heir,
 };
 use crate::auth::Caller;
+use crate::cluster::lineage::Lineage;
 use crate::error::Error;
 use crate::host::watch;
 use crate::metrics::Metrics;
@@ -270,6 +272,15 @@ impl Consensus for RaftConsensus {
             );
             self.guard().quarantine(Cause { text, is_replaceable: false });
         }
+    }
+
+    fn check_lineage(&self, from: u64, lineage: &str) -> Result<(), Error> {
+        let theirs = Lineage::parse(lineage).ok_or(Error::ClusterIdMismatch)?;
+        let applied_entries = *self.inner.applied.borrow() + 1;
+        let peers = &self.inner.routes.peers;
+        let table = peers.table();
+        let relation = strangers::relation(applied_entries, &table, from, theirs, peers.cluster_id());
+        self.guard().check_relation(from, relation, &table)
     }
 
     fn member_channel(&self, id: u64) -> Option<StampedChannel> {

@@ -1,73 +1,144 @@
 //! Notices a data directory that belongs to another member or cluster than the flags say.
 //!
 //! Flags may simply be out of date, so only a peer that knows this member under other ids proves it.
-//! A directory with this member's own URL is never refused: it may come from a restore, and the peer from the former cluster.
+//! A restored directory with this member's own URL is never refused, because that peer may be left of the former cluster.
 
-use std::io;
+#![expect(
+    clippy::disallowed_methods,
+    reason = "runs before the member serves, or when its flags contradict its directory"
+)]
 
-use futures::future::join_all;
+use std::{fs, io};
 
-use crate::config::{Config, Settings};
+use balsa_base::atomic_file;
+
+use super::Member;
+use crate::config::Settings;
 use crate::limits::FOREIGN_PEER_INTERVAL;
 use crate::membership::join;
-use crate::membership::peer_page;
 use crate::mvcc::Mvcc;
 use crate::net::connect::Connector;
 use crate::repair::known_peers;
 
-/// `ids` are those of the directory: the cluster's, and then the member's.
-pub(crate) async fn refuse(
-    settings: &Settings,
-    ids: (u64, u64),
-    mvcc: &Mvcc,
-    connector: &Connector,
-) -> io::Result<()> {
-    let config = &settings.config;
-    if has_other_urls(config, ids.1, mvcc)
-        && let Some((cluster_id, member_id)) =
-            join::other_ids(config, ids, &known_peers::all(settings), connector).await
-    {
-        return Err(io::Error::other(format!(
-            "it belongs to member {:x} of cluster {:x}, but {} is member {member_id:x} of cluster {cluster_id:x}: bring back that member's directory, or move this one away and replace the member",
-            ids.1, ids.0, config.name
-        )));
-    }
-    Ok(())
+/// This file exists if the directory began empty, in the cluster that the flags of that start described.
+const FOUNDER_FILE: &str = "member/peers/founder";
+/// This file holds the last refusal, after a line that names its flags. The peer that knew may be gone at the next start.
+const REFUSAL_FILE: &str = "member/peers/refusal";
+const ADVICE: &str = "bring back that member's directory, or move this one away and replace the member";
+
+pub(crate) struct ForeignCheck<'a> {
+    pub settings: &'a Settings,
+    /// The ids of the directory: the cluster's, and then the member's.
+    pub ids: (u64, u64),
+    pub mvcc: &'a Mvcc,
+    pub connector: &'a Connector,
 }
 
-/// Goes on asking while the member runs, since its peers may start later.
-pub(crate) async fn notice(
-    settings: &Settings,
-    ids: (u64, u64),
-    mvcc: &Mvcc,
-    connector: &Connector,
-) -> io::Error {
-    let config = &settings.config;
-    let peers = known_peers::all(settings);
-    loop {
-        tokio::time::sleep(FOREIGN_PEER_INTERVAL).await;
-        // With that flag, the operator has chosen this directory. A joining member has not received its own record yet.
-        if config.force_new_cluster
-            || mvcc.members().get(ids.1).is_none()
-            || !has_other_urls(config, ids.1, mvcc)
-        {
-            continue;
+impl ForeignCheck<'_> {
+    pub(super) async fn at_start(&self, is_empty: bool) -> io::Result<()> {
+        let config = &self.settings.config;
+        // With that flag, the operator has chosen this directory.
+        if is_empty || config.force_new_cluster {
+            self.remove(REFUSAL_FILE)?;
+            let is_founder = is_empty && self.ids.0 == config.cluster_id();
+            return if is_founder { self.create_founder_file() } else { self.remove(FOUNDER_FILE) };
         }
-        // Unlike the check, this does not log the peers that are away.
-        let pages = join_all(peers.iter().map(|url| peer_page::get(url, connector, "/members"))).await;
-        if pages.iter().any(Result::is_ok)
-            && let Err(error) = refuse(settings, ids, mvcc, connector).await
-        {
-            return error;
+        let recorded = match fs::read(config.data_dir.join(REFUSAL_FILE)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+            read => read?,
+        };
+        match String::from_utf8_lossy(&recorded).strip_prefix(&self.flags_line()) {
+            Some(refusal) => Err(io::Error::other(refusal)),
+            None => self.ask_peers().await,
         }
     }
-}
 
-/// Whether neither the state nor the flags connect this id with this member's URLs.
-fn has_other_urls(config: &Config, member_id: u64, mvcc: &Mvcc) -> bool {
-    match mvcc.members().get(member_id) {
-        Some(own) => !config.own_peer_urls().iter().any(|url| own.peer_urls.contains(url)),
-        // A young member may not have flushed its state.
-        None => member_id != config.own_id(),
+    /// Goes on asking while the member runs, since its peers may start later.
+    pub(crate) async fn until_refused(&self, member: &Member) -> io::Error {
+        let config = &self.settings.config;
+        loop {
+            tokio::time::sleep(FOREIGN_PEER_INTERVAL).await;
+            let table = self.mvcc.members();
+            // A joining member has not received its own record yet.
+            if config.force_new_cluster || table.get(self.ids.1).is_none() {
+                continue;
+            }
+            // This needs no record, because the member cannot serve without those others.
+            if member.started.guard().strangers().are_majority(&table) {
+                return io::Error::other(format!(
+                    "most members know {} from another cluster, which was founded with equal flags: {ADVICE}",
+                    config.name
+                ));
+            }
+            if let Err(error) = self.ask_peers().await {
+                return error;
+            }
+        }
+    }
+
+    async fn ask_peers(&self) -> io::Result<()> {
+        let config = &self.settings.config;
+        let has_other_cluster = self.has_other_cluster();
+        let has_other_urls = self.has_other_urls();
+        if !has_other_cluster && !has_other_urls {
+            return Ok(());
+        }
+        let known = join::known_ids(config, &known_peers::all(self.settings), self.connector).await;
+        let by_cluster = known.iter().copied().find(|ids| has_other_cluster && ids.0 == config.cluster_id());
+        let by_urls = join::other_ids(&known, self.ids).filter(|_| has_other_urls);
+        let Some((cluster_id, member_id)) = by_cluster.or(by_urls) else { return Ok(()) };
+        let refusal = format!(
+            "it belongs to member {:x} of cluster {:x}, but {} is member {member_id:x} of cluster {cluster_id:x}: {ADVICE}",
+            self.ids.1, self.ids.0, config.name
+        );
+        if let Err(error) = self.record(&refusal) {
+            tracing::error!(%error, "the refusal cannot be recorded: do not start this member again");
+        }
+        Err(io::Error::other(refusal))
+    }
+
+    /// Whether neither the state nor the flags connect the directory's id with this member's URLs.
+    fn has_other_urls(&self) -> bool {
+        let config = &self.settings.config;
+        match self.mvcc.members().get(self.ids.1) {
+            Some(own) => !config.own_peer_urls().iter().any(|url| own.peer_urls.contains(url)),
+            // A young member may not have flushed its state.
+            None => self.ids.1 != config.own_id(),
+        }
+    }
+
+    /// Whether the flags describe another cluster than those with which the directory began.
+    fn has_other_cluster(&self) -> bool {
+        let config = &self.settings.config;
+        // Flags that name only this member describe no peer that could answer.
+        config.initial_cluster.len() > 1
+            && self.ids.0 != config.cluster_id()
+            && config.data_dir.join(FOUNDER_FILE).exists()
+    }
+
+    /// Under other flags, the directory may be in its right place.
+    fn flags_line(&self) -> String {
+        let config = &self.settings.config;
+        format!("{:x} {} {}\n", config.cluster_id(), config.name, config.own_peer_urls().join(","))
+    }
+
+    fn record(&self, refusal: &str) -> io::Result<()> {
+        let path = self.settings.config.data_dir.join(REFUSAL_FILE);
+        fs::create_dir_all(path.with_file_name(""))?;
+        let text = self.flags_line() + refusal;
+        atomic_file::write_via(&path.with_extension("tmp"), &path, text.as_bytes(), atomic_file::PUBLIC)
+    }
+
+    fn create_founder_file(&self) -> io::Result<()> {
+        let path = self.settings.config.data_dir.join(FOUNDER_FILE);
+        fs::create_dir_all(path.with_file_name(""))?;
+        fs::write(path, "")
+    }
+
+    fn remove(&self, file: &str) -> io::Result<()> {
+        match fs::remove_file(self.settings.config.data_dir.join(file)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed,
+        }
     }
 }

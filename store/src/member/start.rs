@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
+use super::foreign::ForeignCheck;
 use super::{Member, StartError};
 use crate::apply::{Applier, ApplyOptions};
 use crate::auth::{SimpleTokens, Tokens};
@@ -29,6 +30,7 @@ use crate::consensus::start::{Settings, Tasks};
 use crate::consensus::wal::{self, Disk, HostDisk};
 use crate::consensus::{self, InitialMembers, MemberNode};
 use crate::context::MemberContext;
+use crate::host;
 use crate::http::CorsPolicy;
 use crate::integrity::comparer::Comparer;
 use crate::integrity::schedule;
@@ -114,11 +116,11 @@ impl Member {
         let (mut applier, mvcc, hub, lessor) = Applier::open(backend, options)?;
         applier.enable_scrubs();
         mvcc.set_compaction_pace(settings.compaction_pace);
-        if let Some(connector) = probed_by.as_ref().filter(|_| !pristine && !is_forced) {
-            super::foreign::refuse(settings, (cluster_id, member_id), &mvcc, connector)
-                .await
-                .map_err(unusable)?;
+        if let Some(connector) = &probed_by {
+            let check = ForeignCheck { settings, ids: (cluster_id, member_id), mvcc: &mvcc, connector };
+            check.at_start(pristine).await.map_err(unusable)?;
         }
+        let lacks_lineage = mvcc.members().lineage.is_none();
         let simple_tokens = SimpleTokens::new(config.access.token_ttl);
         applier.set_tokens(simple_tokens.clone());
         let snapshots = SnapshotRoot::open(dir.join("snap")).map_err(unusable)?;
@@ -182,6 +184,10 @@ impl Member {
         tracker.spawn_boxed(started.enforce(quarantine, core.clone()));
         tracker.spawn_boxed(started.mark_exchange().run(core.clone()));
         tracker.spawn_boxed(mark_file.run(guard.clone(), core.clone()));
+
+        if lacks_lineage {
+            tracker.spawn_boxed(sync_lineage(mvcc.clone(), core.clone()));
+        }
 
         let consensus = started.consensus();
         let expiry = Revoker {
@@ -262,6 +268,16 @@ async fn run_steward(steward: Steward, forced_index: Option<u64>, shutdown: Canc
         }
     }
     steward.run(shutdown).await;
+}
+
+/// Syncs the state once it has a lineage. A starting member needs that before it can apply its log.
+async fn sync_lineage(mvcc: Mvcc, shutdown: CancellationToken) {
+    let mut table = mvcc.watch_members();
+    if let Some(Ok(())) = shutdown.run_until_cancelled(table.wait_for(|table| table.lineage.is_some())).await
+        && let Ok(Err(error)) = host::spawn_blocking(move || mvcc.version().backend.sync()).await
+    {
+        tracing::warn!(%error, "the state was not synced");
+    }
 }
 
 /// Starts what looks after the state by itself.

@@ -124,18 +124,16 @@ fn choose(config: &Config, answers: &[RunningCluster]) -> Result<(u64, u64), Joi
         .map_or(refusal, JoinError::AlreadyBootstrapped))
 }
 
-/// Returns the ids under which the peers know this member's name and URL, unless those are `ids`.
-pub(crate) async fn other_ids(
-    config: &Config,
-    ids: (u64, u64),
-    peers: &[Url],
-    connector: &Connector,
-) -> Option<(u64, u64)> {
+/// Returns the ids of cluster and member under which each peer knows this member's name and URL.
+pub(crate) async fn known_ids(config: &Config, peers: &[Url], connector: &Connector) -> Vec<(u64, u64)> {
     let answers = futures::future::join_all(peers.iter().map(|url| ask(url, connector))).await;
-    let known_ids = |running: &RunningCluster| Some((running.cluster_id, served_as(config, running)?));
-    let known: Vec<_> = answers.iter().flatten().filter_map(known_ids).collect();
-    // A member that lags may still list this member's predecessor.
-    known.first().copied().filter(|_| !known.contains(&ids))
+    let ids = |running: &RunningCluster| Some((running.cluster_id, served_as(config, running)?));
+    answers.iter().flatten().filter_map(ids).collect()
+}
+
+/// Returns one of the `known` ids, unless any peer confirms `own`. A peer that lags may still list this member's predecessor.
+pub(crate) fn other_ids(known: &[(u64, u64)], own: (u64, u64)) -> Option<(u64, u64)> {
+    known.first().copied().filter(|_| !known.contains(&own))
 }
 
 /// The id under which a member with this one's name and peer URL has served.

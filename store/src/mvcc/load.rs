@@ -10,6 +10,7 @@ use super::read::corrupt;
 use super::{Alarms, Version, auth_record, codec, load_index};
 use crate::backend::{Backend, BackendError, Column, View};
 use crate::cluster::MemberTable;
+use crate::cluster::lineage::Lineage;
 use crate::revision::Revision;
 
 /// Records of the column family `meta`.
@@ -24,6 +25,7 @@ pub const MEMBER_PREFIX: &[u8] = b"member/";
 pub const REMOVED_MEMBER_PREFIX: &[u8] = b"member_removed/";
 /// The level that a member needs to take part: see [`crate::cluster::level`].
 pub const LEVEL_IN_FORCE: &[u8] = b"level";
+pub(crate) const LINEAGE: &[u8] = b"lineage";
 
 pub(crate) const APPLIED_INDEX: &[u8] = b"applied_index";
 pub(crate) const APPLIED_LOG_ID: &[u8] = b"applied_log_id";
@@ -100,6 +102,10 @@ pub(crate) fn load_members(view: &dyn View) -> Result<MemberTable, BackendError>
     let mut table = MemberTable::new(members, removed);
     let level = number(view, LEVEL_IN_FORCE)?.unwrap_or(0);
     table.raise_level(u32::try_from(level).map_err(|_| corrupt(Column::Meta, LEVEL_IN_FORCE))?);
+    if let Some(bytes) = view.get(Column::Meta, LINEAGE)? {
+        let lineage = str::from_utf8(&bytes).ok().and_then(Lineage::parse);
+        table.lineage = Some(lineage.ok_or_else(|| corrupt(Column::Meta, LINEAGE))?);
+    }
     Ok(table)
 }
 

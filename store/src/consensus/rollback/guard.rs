@@ -14,6 +14,7 @@ use tonic::metadata::MetadataMap;
 
 use super::cause::Cause;
 use super::mark::{Commitment, Mark, Marks, OwnLog};
+use super::strangers::{Relation, Strangers};
 use crate::cluster::MemberTable;
 use crate::consensus::peer_traffic;
 use crate::consensus::raft::Raft;
@@ -39,6 +40,7 @@ struct Inner {
     is_forced: bool,
     /// Cancelled once every other member has been asked for its marks.
     asked: CancellationToken,
+    strangers: Strangers,
     cause: OnceLock<Cause>,
     /// Cancelled once `cause` is set.
     quarantined: CancellationToken,
@@ -157,6 +159,35 @@ impl Guard {
             self.quarantine(Cause { text, is_replaceable: false });
         }
         self.refuse_if_quarantined()
+    }
+
+    /// Refuses a caller of another history, whose marks and entries mean nothing here.
+    pub(crate) fn check_relation(
+        &self,
+        from: u64,
+        relation: Relation,
+        table: &MemberTable,
+    ) -> Result<(), Error> {
+        match relation {
+            Relation::Same => return Ok(()),
+            Relation::Survivor if !self.inner.is_forced => {
+                let text = format!(
+                    "its cluster has begun again without member {from:x}, which still has the data from before; each side may hold \
+                     the only copy of acknowledged writes"
+                );
+                self.quarantine(Cause { text, is_replaceable: false });
+            }
+            Relation::Survivor | Relation::Stranger => {
+                if table.get(from).is_some() {
+                    self.inner.strangers.note(from);
+                }
+            }
+        }
+        Err(Error::ClusterIdMismatch)
+    }
+
+    pub(crate) fn strangers(&self) -> &Strangers {
+        &self.inner.strangers
     }
 
     /// Records that `member` has synced its vote for `leader`, and that leader's log up to `matched`.

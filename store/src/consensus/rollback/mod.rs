@@ -20,3 +20,4 @@ pub(crate) mod guard;
 mod mark;
 pub(crate) mod mark_file;
 pub(crate) mod quarantine;
+pub(crate) mod strangers;

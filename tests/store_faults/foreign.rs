@@ -1,0 +1,104 @@
+//! Directories of another cluster that had the same names and URLs.
+
+use std::fs;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use balsa_lab::eventually;
+
+use crate::load;
+use crate::members::Members;
+
+const PATIENCE: Duration = Duration::from_secs(60);
+const KEY: &str = "cluster";
+
+/// Founds a cluster that stores `name`, and keeps its directories under that name.
+fn found(members: &mut Members, name: &str) -> Result<()> {
+    members.start_all(None)?;
+    (0..3).try_for_each(|member| load::put(&members.endpoint(member), KEY, name).map(drop))?;
+    for member in 0..3 {
+        members.process(member).stop()?;
+        let dir = members.data_dir(member);
+        fs::rename(&dir, dir.with_extension(name))?;
+    }
+    Ok(())
+}
+
+fn spawn_on(members: &mut Members, member: usize, name: &str) -> Result<()> {
+    let dir = members.data_dir(member);
+    fs::rename(dir.with_extension(name), &dir)?;
+    members.spawn(member, None)
+}
+
+fn expect_exit(members: &mut Members, member: usize, words: &str) -> Result<()> {
+    let process = members.process(member);
+    let status = eventually("the member exits", PATIENCE, || process.ended().context("it runs"))?;
+    let log = process.log();
+    ensure!(
+        status.code() == Some(1) && log.contains(words) && !log.contains("to repair itself"),
+        "{status}: {log}"
+    );
+    Ok(())
+}
+
+#[test]
+fn a_directory_of_a_cluster_with_equal_flags_is_refused_and_the_majority_goes_on() -> Result<()> {
+    let members = &mut Members::new(3)?;
+    members.flags.push("--auto-repair");
+    ["earlier", "own", "later"].into_iter().try_for_each(|name| found(members, name))?;
+    (0..2).try_for_each(|member| spawn_on(members, member, "own"))?;
+    for name in ["earlier", "later"] {
+        spawn_on(members, 2, name)?;
+        expect_exit(members, 2, "most members know m2 from another cluster")?;
+        fs::remove_dir_all(members.data_dir(2))?;
+    }
+
+    spawn_on(members, 2, "own")?;
+    for member in 0..3 {
+        members.wait_until_serving(member)?;
+        ensure!(load::get(&members.endpoint(member), KEY)?.as_deref() == Some("own"));
+    }
+    Ok(())
+}
+
+#[test]
+fn a_majority_that_began_again_stops_for_the_member_that_kept_its_data() -> Result<()> {
+    let members = &mut Members::new(3)?;
+    members.flags.push("--auto-repair");
+    found(members, "own")?;
+    (0..2).try_for_each(|member| members.spawn(member, None))?;
+    (0..2).try_for_each(|member| members.wait_until_serving(member))?;
+    // The new log passes the old one, perhaps with the same terms.
+    (0..30).try_for_each(|number| load::put(&members.endpoint(number % 2), KEY, "new").map(drop))?;
+
+    spawn_on(members, 2, "own")?;
+
+    (0..2).try_for_each(|member| expect_exit(members, member, "has begun again without member"))?;
+    members.kill(2)?;
+    members.flags.push("--force-new-cluster");
+    members.start(2, None)?;
+    ensure!(load::get(&members.endpoint(2), KEY)?.as_deref() == Some("own"));
+    Ok(())
+}
+
+#[test]
+fn a_majority_with_another_token_is_refused_also_when_the_member_that_knew_is_gone() -> Result<()> {
+    let members = &mut Members::new(3)?;
+    members.flags = vec!["--initial-cluster-token=other"];
+    found(members, "other")?;
+    members.flags = vec!["--auto-repair"];
+    found(members, "own")?;
+
+    (0..2).try_for_each(|member| spawn_on(members, member, "other"))?;
+    spawn_on(members, 2, "own")?;
+    (0..2).try_for_each(|member| expect_exit(members, member, &format!("but m{member} is member")))?;
+    members.kill(2)?;
+    members.spawn(0, None)?;
+    expect_exit(members, 0, "but m0 is member")?;
+
+    members.flags = vec!["--initial-cluster-token=other"];
+    (0..2).try_for_each(|member| members.spawn(member, None))?;
+    members.wait_until_serving(0)?;
+    ensure!(load::get(&members.endpoint(0), KEY)?.as_deref() == Some("other"));
+    Ok(())
+}
