@@ -1,13 +1,16 @@
 //! Re-exports the paths that released programs import.
 
 pub(crate) mod calls;
+mod direct;
 pub(crate) mod encoding;
 mod plugin;
 
 pub use balsa_kinds::{custom, warnings};
 pub use balsa_schema::{self as schema, error, protobuf};
 
-// `TokenKeys` and `CachedObject` were released with these traits, which their private fields no longer imply.
+// These types, or those that hold them, were released with traits that their private fields no longer imply.
+impl std::panic::UnwindSafe for crate::egress::Egress {}
+impl std::panic::RefUnwindSafe for crate::egress::Egress {}
 impl std::panic::UnwindSafe for crate::authn::TokenKeys {}
 impl std::panic::RefUnwindSafe for crate::authn::TokenKeys {}
 impl std::panic::UnwindSafe for crate::cache::kept_item::KeptItem {}
@@ -79,7 +82,7 @@ pub(crate) mod proxy {
 }
 
 pub(crate) mod registry {
+    pub use super::direct::compile;
     pub use crate::definitions::Keeper;
-    pub use crate::definitions::definition::compile;
     pub use balsa_kinds::custom::termination::mark_terminating;
 }

@@ -17,6 +17,7 @@ use crate::audit::AuditConfig;
 use crate::authn::{AuthnConfig, Identities};
 use crate::authz::AuthzConfig;
 use crate::config_error::read;
+use crate::egress::Egress;
 use crate::encryption::EncryptionConfig;
 use crate::flags::runtime_config;
 use crate::flowcontrol::FlowControlConfig;
@@ -68,8 +69,13 @@ pub struct Config {
 }
 
 impl Args {
+    /// The server connects directly. Only [`crate::StandaloneArgs`] takes an egress configuration.
     pub fn into_config(self) -> Result<Config, ConfigError> {
-        let authz = self.authorization.clone().into_config().map_err(ConfigError::Auth)?;
+        self.load(&Egress::default())
+    }
+
+    pub(crate) fn load(self, egress: &Egress) -> Result<Config, ConfigError> {
+        let authz = self.authorization.clone().load(egress).map_err(ConfigError::Auth)?;
         let mut admission = AdmissionConfig::from_flags(
             &self.enable_admission_plugins,
             &self.disable_admission_plugins,
@@ -84,7 +90,7 @@ impl Args {
         };
         let tracing = self.tracing.config().map_err(ConfigError::Tracing)?;
         let flow_control = self.flow_control.config().map_err(ConfigError::FlowControl)?;
-        let audit = self.audit.clone().into_config().map_err(ConfigError::Audit)?;
+        let audit = self.audit.clone().load(egress).map_err(ConfigError::Audit)?;
         let encryption = self.encryption.clone().into_config().map_err(ConfigError::Encryption)?;
         let (service_range, secondary_service_range) = self.service_ranges()?;
         let node_ports = port_range(&self.service_node_port_range)?;
@@ -107,7 +113,7 @@ impl Args {
             },
         };
         let mut authn =
-            authentication.into_config(identities, authz.allows_everybody()).map_err(ConfigError::Auth)?;
+            authentication.load(identities, authz.allows_everybody(), egress).map_err(ConfigError::Auth)?;
         let kubelet_ca_pem = match self.kubelet_certificate_authority.as_deref() {
             Some(path) => read(path)?,
             None => authn.client_ca_pem.clone(),

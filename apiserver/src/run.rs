@@ -28,6 +28,7 @@ use crate::cache::{Cache, Reader, Reflector};
 use crate::config::{Config, first_address, host_name};
 use crate::config_error::ConfigError;
 use crate::definitions::Keeper;
+use crate::egress::Egress;
 use crate::flowcontrol::{self, FlowControl};
 use crate::outbound::AggregationConfig;
 use crate::outbound::kubelets::{Kubelets, KubeletsError};
@@ -90,7 +91,7 @@ pub fn run_standalone(
 
 async fn run_server(
     mut config: Config,
-    Standalone { peers, overrides }: Standalone,
+    Standalone { peers, overrides, egress }: Standalone,
     ready: oneshot::Sender<()>,
     signal: CancellationToken,
 ) -> Result<(), Error> {
@@ -129,7 +130,7 @@ async fn run_server(
     let extension = config.extension.take();
     let (etcd, etcd_files) = (config.etcd.clone(), std::mem::take(&mut config.etcd_files));
     let etcd_servers = config.etcd_servers.take();
-    let (api, files) = api(config, auditor, store.clone(), cache.clone())?;
+    let (api, files) = api(config, auditor, store.clone(), cache.clone(), &egress)?;
     let acceptor =
         TlsAcceptor::from(secure_port_config(serving, &port_flags, api.authenticator.tls_verifier())?);
 
@@ -182,9 +183,9 @@ async fn run_server(
     let (synced, definitions) = oneshot::channel();
     let (publisher, aggregated) = watch::channel(Arc::<Aggregated>::default());
     let has_metrics = extension.as_ref().is_some_and(|extension| extension.enables_metrics_api());
-    let aggregator = Aggregator::new(api.clone(), identity, publisher).with_builtin_metrics(has_metrics);
+    let aggregator = Aggregator::of(api.clone(), identity, publisher, egress.clone(), has_metrics);
     tasks.spawn_boxed(aggregator.run(shutdown.clone()));
-    tasks.spawn_boxed(Keeper::new(api.clone(), aggregated).run(synced, shutdown.clone()));
+    tasks.spawn_boxed(Keeper::of(api.clone(), aggregated, egress.clone()).run(synced, shutdown.clone()));
     let peers = peers.map(|config| Arc::new(Peers::new(config, facts.identity.name.clone(), advertised)));
     if let Some(peers) = peers.clone() {
         let api = api.clone();
@@ -193,7 +194,9 @@ async fn run_server(
         );
     }
     tasks.spawn_boxed(start_up(api.clone(), facts, definitions, ready, signal));
-    let front = Arc::new(Front::new(api, external, shutdown.clone()).extended(extension).with_peers(peers));
+    let front = Arc::new(
+        Front::new(api, external, shutdown.clone()).extended(extension).with_peers(peers).with_egress(egress),
+    );
     serve(listener, acceptor, front, streams, shutdown).await;
     cache_shutdown.cancel();
     while tasks.join_next().await.is_some() {}
@@ -235,10 +238,12 @@ pub(crate) fn api(
     auditor: Auditor,
     store: Store,
     cache: Cache,
+    egress: &Egress,
 ) -> Result<(SharedApi, FollowedConfigs), Error> {
     let reader: Arc<dyn Reader> = Arc::new(cache.clone());
-    let kubelets = Kubelets::new(config.kubelet_ca_pem.as_bytes(), None, config.kubelet_address_types)?
-        .showing(config.kubelet_client)?;
+    let kubelets =
+        Kubelets::of(config.kubelet_ca_pem.as_bytes(), None, config.kubelet_address_types, egress)?
+            .showing(config.kubelet_client)?;
     let alloc = AllocConfig {
         service_ranges: [config.service_range].into_iter().chain(config.secondary_service_range).collect(),
         node_ports: config.node_ports,
@@ -256,9 +261,9 @@ pub(crate) fn api(
         allocator: Allocator::new(alloc, reader),
         mutations: FollowedMutations::default(),
         flow: FlowControl::new(config.flow_control, cache.clone(), metrics.flow.clone()),
-        tracer: config.tracing.map(Tracer::new),
+        tracer: config.tracing.map(|tracing| Tracer::of(tracing, egress)),
         policies: FollowedPolicies::default(),
-        webhooks: Webhooks::new(metrics.admission.clone(), &config.admission),
+        webhooks: Webhooks::of(metrics.admission.clone(), &config.admission, egress),
         metrics,
         quotas: Quotas::new(store.clone(), cache.clone()),
         admission: config.admission,

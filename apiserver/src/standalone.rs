@@ -8,7 +8,7 @@ use clap::{ArgMatches, Command, FromArgMatches};
 use crate::args::Args;
 use crate::config::Config;
 use crate::config_error::{ConfigError, read};
-use crate::egress;
+use crate::egress::Egress;
 use crate::peers::PeerConfig;
 use crate::storage::Override;
 
@@ -48,6 +48,7 @@ const FLAGS: [(&str, &str, &str); 5] = [
 pub struct Standalone {
     pub(crate) peers: Option<PeerConfig>,
     pub(crate) overrides: Vec<Override>,
+    pub(crate) egress: Egress,
 }
 
 pub struct StandaloneArgs {
@@ -57,16 +58,16 @@ pub struct StandaloneArgs {
 }
 
 impl StandaloneArgs {
-    /// Also applies the egress configuration, to the whole process.
     pub fn into_config(self) -> Result<(Config, Standalone), ConfigError> {
         let [overrides, egress, ca, ip, port] = self.values;
         let overrides = Override::parse(&overrides.unwrap_or_default())?;
-        if let Some(path) = &egress {
-            egress::install(&read(Path::new(path))?).map_err(|why| invalid(path, why))?;
-        }
-        let config = self.common.into_config()?;
+        let egress = match &egress {
+            Some(path) => Egress::parse(&read(Path::new(path))?).map_err(|why| invalid(path, why))?,
+            None => Egress::default(),
+        };
+        let config = self.common.load(&egress)?;
         if ca.is_none() && ip.is_none() && port.is_none() {
-            return Ok((config, Standalone { peers: None, overrides }));
+            return Ok((config, Standalone { peers: None, overrides, egress }));
         }
         let mut peers = PeerConfig {
             ip: parse("--peer-advertise-ip", ip, "an IP address")?,
@@ -78,9 +79,9 @@ impl StandaloneArgs {
                 let expected = "usable without --proxy-client-cert-file";
                 return Err(ConfigError::Value { flag: "--peer-ca-file", value: path, expected });
             };
-            peers.trust(&read(Path::new(&path))?, identity).map_err(|why| invalid(&path, why))?;
+            peers.trust(&read(Path::new(&path))?, identity, &egress).map_err(|why| invalid(&path, why))?;
         }
-        Ok((config, Standalone { peers: Some(peers), overrides }))
+        Ok((config, Standalone { peers: Some(peers), overrides, egress }))
     }
 }
 

@@ -23,7 +23,7 @@ use tokio_rustls::TlsConnector;
 
 use crate::backends::backend::ServicePort;
 use crate::cache::Reader;
-use crate::egress::Network;
+use crate::egress::{Egress, Network};
 use crate::remote::{Login, Logins, clean_path};
 use crate::{limits, serving, trust};
 
@@ -33,6 +33,7 @@ pub struct Webhook {
     server: Server,
     path: String,
     routes_to_endpoints: bool,
+    egress: Egress,
     /// The error says why the certificates in `caBundle` are none.
     tls: Result<Arc<ClientConfig>, String>,
     login: Option<Arc<Login>>,
@@ -63,7 +64,7 @@ enum Server {
 
 impl Webhook {
     /// Of a `clientConfig` that has been validated.
-    pub fn new(config: &Value) -> Webhook {
+    pub(crate) fn of(config: &Value, egress: &Egress) -> Webhook {
         let service = &config["service"];
         let port = |port: Option<i64>| port.and_then(|port| u16::try_from(port).ok()).unwrap_or(HTTPS_PORT);
         let (server, path) = if service.is_object() {
@@ -81,6 +82,7 @@ impl Webhook {
             server,
             path: clean_path(&path),
             routes_to_endpoints: false,
+            egress: egress.clone(),
             tls: tls(text(config, "/caBundle")),
             login: None,
             idle: Mutex::default(),
@@ -231,7 +233,7 @@ impl Webhook {
         };
         let tls = TlsConnector::from(self.tls.clone()?);
         let server_name = ServerName::try_from(name).map_err(|error| error.to_string())?;
-        let stream = network.dial(&host, port).await.map_err(|error| {
+        let stream = self.egress.dialer(network).dial(&host, port).await.map_err(|error| {
             let why = match error.kind() {
                 ErrorKind::ConnectionRefused => "connect: connection refused".to_owned(),
                 _ => error.to_string(),

@@ -36,7 +36,13 @@ fn build(directory: &std::path::Path, given: Option<Store>) -> SharedApi {
     ];
     let config = Cli::parse_from(words).args.into_config().expect("a configuration");
     let store = given.unwrap_or_else(|| Store::connect(&config.etcd).expect("an address"));
-    crate::run::api(config, Auditor::default(), store, Cache::with_overrides(kinds::all(), &[]))
-        .expect("a server")
-        .0
+    crate::run::api(
+        config,
+        Auditor::default(),
+        store,
+        Cache::with_overrides(kinds::all(), &[]),
+        &Default::default(),
+    )
+    .expect("a server")
+    .0
 }

@@ -3,6 +3,7 @@
 mod aggregated;
 mod authorization;
 mod custom;
+mod egress;
 mod encodings;
 mod flags;
 mod flow;

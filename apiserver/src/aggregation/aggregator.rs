@@ -18,6 +18,7 @@ use super::follower::{Follower, News};
 use crate::backends::aggregated::{Aggregated, Documents, Followed, GroupVersion};
 use crate::backends::backend::Backend;
 use crate::cache::{CachedObject, ResourceCache};
+use crate::egress::Egress;
 use crate::limits;
 use crate::pipeline::SharedApi;
 
@@ -25,6 +26,7 @@ pub struct Aggregator {
     api: SharedApi,
     /// What is shown to other servers.
     identity: Option<Arc<dyn ResolvesClientCert>>,
+    egress: Egress,
     known: BTreeMap<SmolStr, Known>,
     has_builtin_metrics: bool,
     publisher: watch::Sender<Arc<Aggregated>>,
@@ -46,16 +48,14 @@ struct Service {
 
 impl Aggregator {
     /// `publisher` gets its first value when the cache is filled.
-    pub fn new(
+    pub(crate) fn of(
         api: SharedApi,
         identity: Option<Arc<dyn ResolvesClientCert>>,
         publisher: watch::Sender<Arc<Aggregated>>,
+        egress: Egress,
+        has_builtin_metrics: bool,
     ) -> Aggregator {
-        Aggregator { api, identity, known: BTreeMap::new(), has_builtin_metrics: false, publisher }
-    }
-
-    pub(crate) fn with_builtin_metrics(self, has_builtin_metrics: bool) -> Aggregator {
-        Aggregator { has_builtin_metrics, ..self }
+        Aggregator { api, identity, known: BTreeMap::new(), egress, has_builtin_metrics, publisher }
     }
 
     pub async fn run(mut self, shutdown: CancellationToken) {
@@ -116,7 +116,7 @@ impl Aggregator {
         let is_switched_on = self.api.registry.load().builtin.has_version(&group, &version);
         let backend = match is_switched_on || priority::is_builtin(&group, &version) {
             true => None,
-            false => Backend::new(&value, self.identity.clone()).map(Arc::new),
+            false => Backend::of(&value, self.identity.clone(), &self.egress).map(Arc::new),
         };
         let backend = backend.map(|backend| {
             tracing::info!(api_service = backend.name, "an API service is followed");

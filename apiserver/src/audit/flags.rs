@@ -10,8 +10,9 @@ use super::backend::{Batching, Throttle};
 use super::policy::Policy;
 use super::sink::{Form, Mode};
 use super::webhook::AuditWebhook;
+use crate::egress::Egress;
 use crate::limits;
-use crate::remote::{RemoteWebhook, with_causes};
+use crate::remote::{RemoteWebhook, Schemes, with_causes};
 use balsa_base::log_file::{LogFile, Rotation};
 
 const ONLY_VERSION: &str = "audit.k8s.io/v1";
@@ -160,7 +161,7 @@ struct DeliveryArgs {
 
 impl AuditArgs {
     /// None: there is nothing to record, or no place for it. An error names all that is wrong.
-    pub fn into_config(self) -> Result<Option<AuditConfig>, Vec<String>> {
+    pub(crate) fn load(self, egress: &Egress) -> Result<Option<AuditConfig>, Vec<String>> {
         let mut complaints = Vec::new();
         let mut take = |why: Vec<String>| complaints.extend(why);
         let policy = self.audit_policy_file.as_deref().map(Policy::read).transpose();
@@ -172,7 +173,7 @@ impl AuditArgs {
             take(why);
             None
         });
-        let webhook = self.webhook().unwrap_or_else(|why| {
+        let webhook = self.webhook(egress).unwrap_or_else(|why| {
             take(why);
             None
         });
@@ -225,7 +226,7 @@ impl AuditArgs {
         Ok(Some(LogConfig { file, form, delivery }))
     }
 
-    fn webhook(&self) -> Result<Option<WebhookConfig>, Vec<String>> {
+    fn webhook(&self, egress: &Egress) -> Result<Option<WebhookConfig>, Vec<String>> {
         let Some(path) = &self.audit_webhook_config_file else { return Ok(None) };
         let is_throttled = self.audit_webhook_batch_throttle_enable;
         let throttle = Throttle {
@@ -244,7 +245,7 @@ impl AuditArgs {
             most_bytes: self.audit_webhook_truncate_enabled.then_some(most_bytes),
         };
         let delivery = delivery.checked()?;
-        let server = RemoteWebhook::of_any_scheme(path, limits::AUDIT_WEBHOOK_TIMEOUT);
+        let server = RemoteWebhook::load(path, Schemes::HttpToo, limits::AUDIT_WEBHOOK_TIMEOUT, egress);
         let refused = |error| vec![format!("--audit-webhook-config-file: {}", with_causes(&error))];
         let server = server.map_err(refused)?;
         let webhook = AuditWebhook { server, initial_backoff: self.audit_webhook_initial_backoff };

@@ -12,9 +12,10 @@ use super::oidc_flags::OidcArgs;
 use super::token_file::StaticTokens;
 use super::webhook::TokenWebhook;
 use super::{RequestHeaders, TokenKeys};
+use crate::egress::Egress;
 use crate::followed_files::FollowedFiles;
 use crate::limits;
-use crate::remote::{Answers, RemoteWebhook, with_causes};
+use crate::remote::{Answers, RemoteWebhook, Schemes, with_causes};
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct AuthnArgs {
@@ -124,7 +125,12 @@ impl AuthnConfig {
 
 impl AuthnArgs {
     /// `own` counts for what has no file. Anonymous requests are refused where authorization would allow them everything.
-    pub fn into_config(self, own: Identities, allows_everybody: bool) -> Result<AuthnConfig, Vec<String>> {
+    pub(crate) fn load(
+        self,
+        own: Identities,
+        allows_everybody: bool,
+        egress: &Egress,
+    ) -> Result<AuthnConfig, Vec<String>> {
         let mut errors = self.oidc.complaints(self.authentication_config.is_some());
         // Before anything is read.
         let follow = |path: &Option<PathBuf>| FollowedFiles::new(path.clone());
@@ -142,6 +148,7 @@ impl AuthnArgs {
             surroundings: Surroundings {
                 own_issuers: self.service_account_issuer.clone(),
                 algorithms: self.algorithms(&mut errors),
+                egress: egress.clone(),
             },
             anonymous: None,
         };
@@ -151,7 +158,8 @@ impl AuthnArgs {
         let keys = files.keys.read().map_err(|why| take("--service-account-key-file", why));
         let static_tokens = self.token_auth_file.as_deref().map(StaticTokens::read).transpose();
         let static_tokens = static_tokens.map_err(|why| take("--token-auth-file", why));
-        let webhook = self.authentication_token_webhook_config_file.as_deref().map(|path| self.webhook(path));
+        let webhook =
+            self.authentication_token_webhook_config_file.as_deref().map(|path| self.webhook(path, egress));
         let webhook =
             webhook.transpose().map_err(|why| take("--authentication-token-webhook-config-file", why));
         let file = self.authentication_file().unwrap_or_else(|found| {
@@ -215,15 +223,15 @@ impl AuthnArgs {
         }
     }
 
-    fn webhook(&self, path: &Path) -> Result<TokenWebhook, String> {
+    fn webhook(&self, path: &Path, egress: &Egress) -> Result<TokenWebhook, String> {
         let version = &self.authentication_token_webhook_version;
         if !matches!(version.as_str(), "v1" | "v1beta1") {
             return Err(format!(
                 "unsupported authentication webhook version {version:?}, supported versions are \"v1\", \"v1beta1\""
             ));
         }
-        let remote =
-            RemoteWebhook::from_kubeconfig(path, limits::REVIEW_TIMEOUT).map_err(|why| with_causes(&why))?;
+        let remote = RemoteWebhook::load(path, Schemes::Https, limits::REVIEW_TIMEOUT, egress)
+            .map_err(|why| with_causes(&why))?;
         Ok(TokenWebhook {
             remote,
             version: version.clone(),

@@ -15,8 +15,9 @@ use serde::Deserialize;
 use super::chain::{Chain, Step};
 use super::match_conditions::MatchConditions;
 use super::webhook::{FailurePolicy, ReviewVersion, Webhook};
+use crate::egress::Egress;
 use crate::limits;
-use crate::remote::{Answers, RemoteWebhook, with_causes};
+use crate::remote::{Answers, RemoteWebhook, Schemes, with_causes};
 
 const GROUP: &str = "apiserver.config.k8s.io/";
 const TYPES: [&str; 5] = ["AlwaysAllow", "AlwaysDeny", "Node", "RBAC", "Webhook"];
@@ -85,13 +86,13 @@ struct ConditionSection {
     clippy::disallowed_methods,
     reason = "runs at the start, or just after a blocking thread has seen the file change"
 )]
-pub fn read(path: &Path) -> Result<Chain, Vec<String>> {
+pub fn read(path: &Path, egress: &Egress) -> Result<Chain, Vec<String>> {
     let text = std::fs::read_to_string(path)
         .map_err(|why| vec![format!("cannot read {}: {why}", path.display())])?;
-    parse(&text)
+    parse(&text, egress)
 }
 
-fn parse(text: &str) -> Result<Chain, Vec<String>> {
+fn parse(text: &str, egress: &Egress) -> Result<Chain, Vec<String>> {
     let file: ConfigFile = serde_saphyr::from_str(text).map_err(|why| vec![why.to_string()])?;
     let version = file.api_version.strip_prefix(GROUP).unwrap_or_default();
     if file.kind != "AuthorizationConfiguration" || !matches!(version, "v1" | "v1beta1") {
@@ -113,7 +114,7 @@ fn parse(text: &str) -> Result<Chain, Vec<String>> {
         }
         errors.extend(check_name(section, &mut names, &place));
         match (&section.webhook, mode) {
-            (Some(webhook), "Webhook") => match webhook_of(webhook, &place) {
+            (Some(webhook), "Webhook") => match webhook_of(webhook, &place, egress) {
                 Ok(webhook) => chain.push(Step::Webhook(Arc::new(webhook))),
                 Err(found) => errors.extend(found),
             },
@@ -176,7 +177,7 @@ fn check_name<'a>(
     })
 }
 
-fn webhook_of(section: &WebhookSection, place: &str) -> Result<Webhook, Vec<FieldError>> {
+fn webhook_of(section: &WebhookSection, place: &str, egress: &Egress) -> Result<Webhook, Vec<FieldError>> {
     let mut errors = Vec::new();
     let timeout = span(Some(&section.timeout), Duration::ZERO, format!("{place}.timeout"), &mut errors);
     if timeout.is_zero() {
@@ -226,7 +227,8 @@ fn webhook_of(section: &WebhookSection, place: &str) -> Result<Webhook, Vec<Fiel
     let expressions: Vec<String> =
         section.match_conditions.iter().map(|condition| condition.expression.clone()).collect();
     let conditions = MatchConditions::compile(&expressions, place).map_err(|found| errors.extend(found));
-    let remote = connect(&section.connection_info, timeout, place).map_err(|error| errors.push(error));
+    let remote =
+        connect(&section.connection_info, timeout, place, egress).map_err(|error| errors.push(error));
     match (version, failure_policy, conditions, remote) {
         (Some(version), Some(failure_policy), Ok(conditions), Ok(remote)) if errors.is_empty() => {
             Ok(Webhook {
@@ -276,7 +278,12 @@ fn one_of<T: Copy>(
     found
 }
 
-fn connect(section: &ConnectionSection, timeout: Duration, place: &str) -> Result<RemoteWebhook, FieldError> {
+fn connect(
+    section: &ConnectionSection,
+    timeout: Duration,
+    place: &str,
+    egress: &Egress,
+) -> Result<RemoteWebhook, FieldError> {
     let field = format!("{place}.connectionInfo");
     match section.how.as_str() {
         "" => return Err(FieldError::required(format!("{field}.type"), "")),
@@ -298,12 +305,16 @@ fn connect(section: &ConnectionSection, timeout: Duration, place: &str) -> Resul
     if !path.is_absolute() {
         return Err(refuse("must be an absolute path".to_owned()));
     }
-    RemoteWebhook::from_kubeconfig(path, timeout).map_err(|why| refuse(with_causes(&why)))
+    RemoteWebhook::load(path, Schemes::Https, timeout, egress).map_err(|why| refuse(with_causes(&why)))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn parse(text: &str) -> Result<Chain, Vec<String>> {
+        super::parse(text, &Egress::default())
+    }
 
     const HEAD: &str = "apiVersion: apiserver.config.k8s.io/v1\nkind: AuthorizationConfiguration\n";
 

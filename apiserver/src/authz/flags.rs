@@ -11,9 +11,10 @@ use super::match_conditions::MatchConditions;
 use super::webhook::{FailurePolicy, ReviewVersion, Webhook};
 use super::{Authorizer, config};
 use crate::cache::Reader;
+use crate::egress::Egress;
 use crate::followed_files::FollowedFiles;
 use crate::limits;
-use crate::remote::{Answers, RemoteWebhook, with_causes};
+use crate::remote::{Answers, RemoteWebhook, Schemes, with_causes};
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct AuthzArgs {
@@ -48,17 +49,21 @@ pub struct AuthzConfig {
 pub struct ConfigFile {
     pub path: PathBuf,
     pub changes: FollowedFiles,
+    pub(super) egress: Egress,
 }
 
 impl AuthzArgs {
     /// All complaints, if there are any.
-    pub fn into_config(self) -> Result<AuthzConfig, Vec<String>> {
+    pub(crate) fn load(self, egress: &Egress) -> Result<AuthzConfig, Vec<String>> {
         if let Some(path) = self.authorization_config {
             let changes = FollowedFiles::new([path.clone()]);
-            let chain = config::read(&path).map_err(|errors| {
+            let chain = config::read(&path, egress).map_err(|errors| {
                 errors.into_iter().map(|why| format!("--authorization-config: {why}")).collect::<Vec<_>>()
             })?;
-            return Ok(AuthzConfig { chain, file: Some(ConfigFile { path, changes }) });
+            return Ok(AuthzConfig {
+                chain,
+                file: Some(ConfigFile { path, changes, egress: egress.clone() }),
+            });
         }
         let mut errors = Vec::new();
         let mut chain = Chain::new();
@@ -73,7 +78,7 @@ impl AuthzArgs {
             }
             match (*mode, config::local_step(mode), self.authorization_webhook_config_file.as_deref()) {
                 (_, Some(step), _) => chain.push(step),
-                ("Webhook", None, Some(path)) => match self.webhook(path) {
+                ("Webhook", None, Some(path)) => match self.webhook(path, egress) {
                     Ok(webhook) => chain.push(Step::Webhook(Arc::new(webhook))),
                     Err(why) => errors.push(why),
                 },
@@ -92,7 +97,7 @@ impl AuthzArgs {
         if errors.is_empty() { Ok(AuthzConfig { chain, file: None }) } else { Err(errors) }
     }
 
-    fn webhook(&self, path: &Path) -> Result<Webhook, String> {
+    fn webhook(&self, path: &Path, egress: &Egress) -> Result<Webhook, String> {
         let version = match self.authorization_webhook_version.as_str() {
             "v1" => ReviewVersion::V1,
             "v1beta1" => ReviewVersion::V1beta1,
@@ -102,7 +107,7 @@ impl AuthzArgs {
                 ));
             }
         };
-        let remote = RemoteWebhook::from_kubeconfig(path, limits::REVIEW_TIMEOUT)
+        let remote = RemoteWebhook::load(path, Schemes::Https, limits::REVIEW_TIMEOUT, egress)
             .map_err(|why| format!("--authorization-webhook-config-file: {}", with_causes(&why)))?;
         Ok(Webhook {
             remote,

@@ -8,13 +8,14 @@ use tokio_util::sync::CancellationToken;
 use super::chain::Step;
 use super::flags::ConfigFile;
 use super::{Authorizer, config};
+use crate::egress::Egress;
 
 impl Authorizer {
     /// Ends with the server.
     pub async fn follow(self, file: ConfigFile, shutdown: CancellationToken) {
-        let ConfigFile { path, mut changes } = file;
+        let ConfigFile { path, mut changes, egress } = file;
         while changes.changed(&shutdown).await.is_some() {
-            match self.reload(&path) {
+            match self.reload(&path, &egress) {
                 Ok(()) => {
                     tracing::info!(path = %path.display(), "a changed authorization configuration is in force");
                 }
@@ -26,8 +27,8 @@ impl Authorizer {
         }
     }
 
-    fn reload(&self, path: &Path) -> Result<(), Vec<String>> {
-        let new = config::read(path)?;
+    fn reload(&self, path: &Path, egress: &Egress) -> Result<(), Vec<String>> {
+        let new = config::read(path, egress)?;
         let missing = missing_types(&self.chain.load(), &new);
         if !missing.is_empty() {
             // A typing error must not open or close the whole cluster.

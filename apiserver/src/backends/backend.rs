@@ -8,6 +8,7 @@ use rustls::client::ResolvesClientCert;
 use serde_json::Value;
 
 use super::link::{Expected, Link};
+use crate::egress::{Egress, Network};
 
 const HTTPS_PORT: u16 = 443;
 
@@ -25,7 +26,11 @@ pub struct Backend {
 
 impl Backend {
     /// None: this server answers itself.
-    pub fn new(object: &Value, identity: Option<Arc<dyn ResolvesClientCert>>) -> Option<Backend> {
+    pub(crate) fn of(
+        object: &Value,
+        identity: Option<Arc<dyn ResolvesClientCert>>,
+        egress: &Egress,
+    ) -> Option<Backend> {
         let spec = &object["spec"];
         let service = spec.get("service").filter(|service| service.is_object())?;
         let port = int(service, "/port").and_then(|port| u16::try_from(port).ok()).unwrap_or(HTTPS_PORT);
@@ -43,7 +48,7 @@ impl Backend {
             name: text(object, "/metadata/name").into(),
             group: text(spec, "/group").into(),
             version: text(spec, "/version").into(),
-            link: Link::new(&expected, identity),
+            link: Link::new(egress.dialer(Network::Cluster), &expected, identity),
             service,
             is_available: AtomicBool::new(says_available(object)),
         })

@@ -27,7 +27,7 @@ use rustls::sign::CertifiedKey;
 use tokio_rustls::TlsConnector;
 
 use crate::body::Body;
-use crate::egress::{self, Network};
+use crate::egress::{self, Dialer};
 use crate::{limits, trust};
 
 /// Whom a server must be.
@@ -71,6 +71,7 @@ impl Pool {
 impl Link {
     /// The error says what is wrong with the bundle.
     pub fn new(
+        dialer: Dialer,
         expected: &Expected<'_>,
         identity: Option<Arc<dyn ResolvesClientCert>>,
     ) -> Result<Link, String> {
@@ -78,11 +79,11 @@ impl Link {
             true => Arc::new(AnyServer::new(&aws_lc_rs::default_provider())),
             false => trust::verifier(expected.ca_bundle)?,
         };
-        Link::through(Network::Cluster, expected.name, verifier, identity)
+        Link::through(dialer, expected.name, verifier, identity)
     }
 
     pub(crate) fn through(
-        network: Network,
+        dialer: Dialer,
         name: &str,
         verifier: Arc<dyn ServerCertVerifier>,
         identity: Option<Arc<dyn ResolvesClientCert>>,
@@ -94,9 +95,13 @@ impl Link {
         // A resumed session would go on with the previous certificate.
         tls.resumption = Resumption::disabled();
         let name = ServerName::try_from(name.to_owned()).map_err(|error| error.to_string())?;
-        let alone = Connector { network, tls: TlsConnector::from(Arc::new(tls.clone())), name: name.clone() };
+        let alone = Connector {
+            dialer: dialer.clone(),
+            tls: TlsConnector::from(Arc::new(tls.clone())),
+            name: name.clone(),
+        };
         tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-        let shared = Connector { network, tls: TlsConnector::from(Arc::new(tls)), name };
+        let shared = Connector { dialer, tls: TlsConnector::from(Arc::new(tls)), name };
         Ok(Link { pool: Mutex::new(Pool::new(&shared)), shared, alone })
     }
 
@@ -134,7 +139,7 @@ type Stream = MaybeHttpsStream<TokioIo<egress::Stream>>;
 
 #[derive(Clone)]
 struct Connector {
-    network: Network,
+    dialer: Dialer,
     tls: TlsConnector,
     name: ServerName<'static>,
 }
@@ -148,7 +153,7 @@ impl Connector {
         let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
         let port = uri.port_u16().unwrap_or(443);
         let made = async {
-            let stream = self.network.dial(host, port).await.map_err(|error| {
+            let stream = self.dialer.dial(host, port).await.map_err(|error| {
                 let why = match error.kind() {
                     io::ErrorKind::ConnectionRefused => "connect: connection refused".to_owned(),
                     _ => error.to_string(),

@@ -20,7 +20,7 @@ fn kind() -> Arc<Kind> {
         },
         "status": { "acceptedNames": names },
     });
-    compile(&definition).expect("a kind").storage
+    compile(&definition, false, &Default::default()).expect("a kind").storage
 }
 
 fn object(version: &str) -> Value {

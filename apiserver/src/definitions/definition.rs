@@ -13,6 +13,7 @@ use balsa_schema::CustomTypes;
 use serde_json::{Value, json};
 use smol_str::SmolStr;
 
+use crate::egress::Egress;
 use crate::webhook::Webhook;
 
 /// The kinds of one definition.
@@ -25,14 +26,10 @@ pub struct Defined {
     pub(crate) unserved: Vec<Arc<Kind>>,
 }
 
-/// Compiles a definition whose names have been accepted; None if it has no storage version.
-pub fn compile(definition: &Value) -> Option<Defined> {
-    compile_routed(definition, false)
-}
-
-/// As [`compile`]; `to_endpoints` says how the Service of a conversion webhook is reached.
-pub(super) fn compile_routed(definition: &Value, to_endpoints: bool) -> Option<Defined> {
-    let webhook = webhook(definition, to_endpoints);
+/// Compiles a definition whose names have been accepted. Returns `None` if it has no storage version.
+/// `to_endpoints` says how the Service of a conversion webhook is reached.
+pub(crate) fn compile(definition: &Value, to_endpoints: bool, egress: &Egress) -> Option<Defined> {
+    let webhook = webhook(definition, to_endpoints, egress);
     let versions = items(definition, "/spec/versions");
     let name = storage_version(definition)?;
     let entry = versions.iter().find(|version| text(version, "/name") == name)?;
@@ -49,13 +46,13 @@ pub(super) fn compile_routed(definition: &Value, to_endpoints: bool) -> Option<D
     Some(Defined { storage, served, unserved })
 }
 
-fn webhook(definition: &Value, to_endpoints: bool) -> Option<Arc<ConversionWebhook>> {
+fn webhook(definition: &Value, to_endpoints: bool, egress: &Egress) -> Option<Arc<ConversionWebhook>> {
     let conversion = &definition["spec"]["conversion"];
     let offered = items(conversion, "/webhook/conversionReviewVersions").iter().filter_map(Value::as_str);
     let known = |offered: &str| REVIEWS.into_iter().find(|known| *known == offered);
     let review_version = offered.filter_map(known).next().unwrap_or(REVIEWS[0]);
     (text(conversion, "/strategy") == "Webhook").then(|| {
-        let server = Webhook::new(&conversion["webhook"]["clientConfig"]).routed(to_endpoints);
+        let server = Webhook::of(&conversion["webhook"]["clientConfig"], egress).routed(to_endpoints);
         Arc::new(ConversionWebhook { server: Box::new(server), review_version })
     })
 }

@@ -27,10 +27,11 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use super::definition::{Defined, compile_routed};
+use super::definition::{Defined, compile};
 use super::emptying;
 use crate::backends::aggregated::Aggregated;
 use crate::cache::{CachedObject, ResourceCache};
+use crate::egress::Egress;
 use crate::limits;
 use crate::pipeline::change::{Aspect, Change};
 use crate::pipeline::{SharedApi, Target, Writer};
@@ -38,6 +39,7 @@ use crate::registry::Registry;
 
 pub struct Keeper {
     api: SharedApi,
+    egress: Egress,
     kind: &'static Arc<Kind>,
     aggregated: watch::Receiver<Arc<Aggregated>>,
     /// By name.
@@ -84,10 +86,10 @@ struct Progress {
 
 impl Keeper {
     /// `aggregated` gets its first value when the cache is filled.
-    pub fn new(api: SharedApi, aggregated: watch::Receiver<Arc<Aggregated>>) -> Keeper {
+    pub(crate) fn of(api: SharedApi, aggregated: watch::Receiver<Arc<Aggregated>>, egress: Egress) -> Keeper {
         let kind = kinds::lookup("apiextensions.k8s.io", "v1", "customresourcedefinitions");
         let kind = kind.expect("definitions are in the table");
-        Keeper { api, kind, aggregated, known: BTreeMap::new(), emptying: JoinSet::new() }
+        Keeper { api, egress, kind, aggregated, known: BTreeMap::new(), emptying: JoinSet::new() }
     }
 
     /// `synced` fires when everything is served that was defined at the start.
@@ -191,12 +193,8 @@ impl Keeper {
         let was_deleting = served.as_ref().is_some_and(|served| !served.defined.storage.serves("create"));
         let is_new = served.as_ref().is_none_or(|served| served.digest != digest);
         let loading = if is_accepted && (is_new || is_deleting != was_deleting) {
-            compile_routed(&definition, self.api.aggregation.routes_to_endpoints).map(|defined| Loading {
-                name: object.name.clone(),
-                digest,
-                defined,
-                is_new,
-            })
+            compile(&definition, self.api.aggregation.routes_to_endpoints, &self.egress)
+                .map(|defined| Loading { name: object.name.clone(), digest, defined, is_new })
         } else {
             None
         };

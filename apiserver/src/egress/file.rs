@@ -85,7 +85,7 @@ pub fn parse(text: &str) -> Result<Routes, String> {
                 Network::named(name).ok_or(format!("{name}: the names are cluster, controlplane and etcd"))?
             }
         };
-        if routes.insert(network, proxy).is_some() {
+        if routes.insert(network, proxy.map(Into::into)).is_some() {
             return Err(format!("{name}: give each name once"));
         }
     }

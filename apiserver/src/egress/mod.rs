@@ -6,7 +6,7 @@ mod proxy;
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::OnceLock;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures::future::BoxFuture;
@@ -19,10 +19,16 @@ use tokio::net::TcpStream;
 use self::proxy::Proxy;
 use crate::limits;
 
-/// Like the routing table, it belongs to the process. `None` stands for the protocol `Direct`.
-static ROUTES: OnceLock<Routes> = OnceLock::new();
+/// `None` stands for the protocol `Direct`.
+type Routes = BTreeMap<Network, Option<Arc<Proxy>>>;
 
-type Routes = BTreeMap<Network, Option<Proxy>>;
+/// The routes of one server. By default, all connections are direct.
+#[derive(Clone, Default)]
+pub struct Egress(Routes);
+
+/// Opens connections to one network.
+#[derive(Clone)]
+pub struct Dialer(Option<Arc<Proxy>>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Network {
@@ -45,10 +51,18 @@ impl Connection for Stream {
     }
 }
 
-pub fn install(configuration: &str) -> Result<(), String> {
-    ROUTES
-        .set(file::parse(configuration)?)
-        .map_err(|_| "this process already has an egress configuration".to_owned())
+impl Egress {
+    pub fn parse(configuration: &str) -> Result<Egress, String> {
+        file::parse(configuration).map(Egress)
+    }
+
+    pub fn is_configured(&self, network: Network) -> bool {
+        self.0.contains_key(&network)
+    }
+
+    pub fn dialer(&self, network: Network) -> Dialer {
+        Dialer(self.0.get(&network).cloned().flatten())
+    }
 }
 
 impl Network {
@@ -59,18 +73,12 @@ impl Network {
             _ => None,
         }
     }
+}
 
-    pub fn is_configured(self) -> bool {
-        ROUTES.get().is_some_and(|routes| routes.contains_key(&self))
-    }
-
-    fn proxy(self) -> Option<&'static Proxy> {
-        ROUTES.get()?.get(&self)?.as_ref()
-    }
-
+impl Dialer {
     /// The caller sets the deadline.
-    pub async fn dial(self, host: &str, port: u16) -> io::Result<Stream> {
-        if let Some(proxy) = self.proxy() {
+    pub async fn dial(&self, host: &str, port: u16) -> io::Result<Stream> {
+        if let Some(proxy) = &self.0 {
             return Box::pin(proxy.dial(host, port)).await;
         }
         let stream = TcpStream::connect((host, port)).await?;
@@ -85,7 +93,7 @@ fn host_and_port(url: &Uri) -> (&str, u16) {
 }
 
 /// The connector for hyper's and tonic's clients.
-impl tower::Service<Uri> for Network {
+impl tower::Service<Uri> for Dialer {
     type Response = TokioIo<Stream>;
     type Error = io::Error;
     type Future = BoxFuture<'static, io::Result<Self::Response>>;
@@ -95,7 +103,7 @@ impl tower::Service<Uri> for Network {
     }
 
     fn call(&mut self, url: Uri) -> Self::Future {
-        if let Some(proxy) = self.proxy() {
+        if let Some(proxy) = self.0.clone() {
             return Box::pin(async move {
                 let (host, port) = host_and_port(&url);
                 tokio::time::timeout(limits::UPSTREAM_CONNECT_TIMEOUT, proxy.dial(host, port))

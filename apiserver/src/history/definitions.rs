@@ -13,6 +13,7 @@ use super::moment::Moment;
 use super::past;
 use super::subjects::stored_kind;
 use crate::definitions::definition::compile;
+use crate::egress::Egress;
 use crate::limits::HISTORY_PAGE_ITEMS;
 use crate::pipeline::Api;
 use crate::registry::Registry;
@@ -20,9 +21,13 @@ use crate::request::{RequestInfo, User};
 use crate::sharing::Consumer;
 use crate::storage::prefix_end;
 
-/// Holds the last registry, since a client asks about one moment many times. The lock lets only one be built at a time.
 #[derive(Default)]
-pub(crate) struct PastRegistry(Mutex<Option<(i64, Arc<Registry>)>>);
+pub(crate) struct PastRegistry {
+    /// A client asks about one moment many times. The lock lets only one registry be built at a time.
+    last: Mutex<Option<(i64, Arc<Registry>)>>,
+    /// A past definition may name a conversion webhook.
+    pub egress: Egress,
+}
 
 impl PastRegistry {
     /// Returns today's for a built-in resource, and if the archive lacks the definitions of that moment.
@@ -42,12 +47,16 @@ impl PastRegistry {
         let _waiting = api.flow.capacity().upstreams.take(Consumer::of(user), 1)?;
         let loaded = async {
             let revision = moment.parse::<Moment>()?.resolve(&api.store).await?;
-            let mut last = self.0.lock().await;
+            let mut last = self.last.lock().await;
             if let Some((_, registry)) = last.as_ref().filter(|(known, _)| *known == revision) {
                 return Ok(registry.clone());
             }
-            let built =
-                api.flow.capacity().large_work.run_if(true, user, build(api, &today, revision)).await?;
+            let built = api
+                .flow
+                .capacity()
+                .large_work
+                .run_if(true, user, build(api, &self.egress, &today, revision))
+                .await?;
             Ok::<_, ApiError>(last.insert((revision, Arc::new(built))).1.clone())
         };
         match loaded.await {
@@ -57,7 +66,7 @@ impl PastRegistry {
     }
 }
 
-async fn build(api: &Api, today: &Registry, revision: i64) -> Result<Registry, ApiError> {
+async fn build(api: &Api, egress: &Egress, today: &Registry, revision: i64) -> Result<Registry, ApiError> {
     let kind = stored_kind(api, "customresourcedefinitions.apiextensions.k8s.io")?;
     let start = api.store.key(kind.prefix().unwrap_or_default(), "", "").into_bytes();
     let mut range = RangeAtRequest {
@@ -70,14 +79,14 @@ async fn build(api: &Api, today: &Registry, revision: i64) -> Result<Registry, A
     while !range.key.is_empty() {
         let page = api.store.range_at(range.clone()).await?;
         for kv in &page.kvs {
-            custom.extend(kinds_of(&past::decode(&kind, kv)?.value(), today));
+            custom.extend(kinds_of(api, egress, &past::decode(&kind, kv)?.value(), today));
         }
         range.key = page.next_key;
     }
     Ok(Registry::with(custom, Arc::default(), Some(today)))
 }
 
-fn kinds_of(definition: &Value, today: &Registry) -> Vec<Arc<Kind>> {
+fn kinds_of(api: &Api, egress: &Egress, definition: &Value, today: &Registry) -> Vec<Arc<Kind>> {
     let (group, plural) = (text(definition, "/spec/group"), text(definition, "/spec/names/plural"));
     let is_established = items(definition, "/status/conditions")
         .iter()
@@ -97,5 +106,7 @@ fn kinds_of(definition: &Value, today: &Registry) -> Vec<Arc<Kind>> {
             .cloned()
             .collect();
     }
-    compile(definition).map(|defined| defined.served).unwrap_or_default()
+    compile(definition, api.aggregation.routes_to_endpoints, egress)
+        .map(|defined| defined.served)
+        .unwrap_or_default()
 }

@@ -11,12 +11,15 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::SingleCertAndKey;
 use rustls::{ClientConfig, RootCertStore};
 
+use crate::egress::{Dialer, Egress, Network};
 use crate::pki::ServingFiles;
 
 /// How we present ourselves to kubelets, and which of a node's addresses we use.
 #[derive(Clone)]
 pub struct Kubelets {
     pub(crate) tls: Arc<ClientConfig>,
+    /// It also reaches pods and Services.
+    pub(crate) dialer: Dialer,
     preferred_addresses: Arc<[String]>,
 }
 
@@ -35,10 +38,11 @@ pub enum KubeletsError {
 }
 
 impl Kubelets {
-    pub fn new(
+    pub(crate) fn of(
         ca_pem: &[u8],
         client_pem: Option<(&[u8], &[u8])>,
         preferred_addresses: Vec<String>,
+        egress: &Egress,
     ) -> Result<Kubelets, KubeletsError> {
         let mut roots = RootCertStore::empty();
         for certificate in CertificateDer::pem_slice_iter(ca_pem) {
@@ -52,7 +56,11 @@ impl Kubelets {
             let pair = certified_key(chain, key).map_err(KubeletsError::Pair)?;
             tls.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(pair));
         }
-        Ok(Kubelets { tls: Arc::new(tls), preferred_addresses: preferred_addresses.into() })
+        Ok(Kubelets {
+            tls: Arc::new(tls),
+            dialer: egress.dialer(Network::Cluster),
+            preferred_addresses: preferred_addresses.into(),
+        })
     }
 
     /// Shows the certificate that the files hold at each handshake.

@@ -18,7 +18,7 @@ use self::offers::Offers;
 use crate::backends::link::Link;
 use crate::body::Answer;
 use crate::discovery::Document;
-use crate::egress::Network;
+use crate::egress::{Egress, Network};
 use crate::pipeline::Api;
 use crate::pki::ServingFiles;
 use crate::registry::Registry;
@@ -37,13 +37,22 @@ pub struct PeerConfig {
 }
 
 impl PeerConfig {
-    pub(crate) fn trust(&mut self, ca_pem: &str, identity: ServingFiles) -> Result<(), String> {
+    pub(crate) fn trust(
+        &mut self,
+        ca_pem: &str,
+        identity: ServingFiles,
+        egress: &Egress,
+    ) -> Result<(), String> {
         let verifier = trust::of_pem(Some(ca_pem.as_bytes()))?;
         let identity =
             ReloadingCert::open(identity.certificate, identity.key, aws_lc_rs::default_provider().into());
         let identity = Arc::new(identity.map_err(|error| error.to_string())?);
-        self.link =
-            Some(Link::through(Network::ControlPlane, "kubernetes.default.svc", verifier, Some(identity))?);
+        self.link = Some(Link::through(
+            egress.dialer(Network::ControlPlane),
+            "kubernetes.default.svc",
+            verifier,
+            Some(identity),
+        )?);
         Ok(())
     }
 }

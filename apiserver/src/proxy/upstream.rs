@@ -17,7 +17,7 @@ use super::links::Links;
 use super::page;
 use super::target::{Scheme, Upstream};
 use crate::body::{Answer, BoxError};
-use crate::egress::{Network, Stream};
+use crate::egress::Stream;
 use crate::limits;
 use crate::outbound::headers::{HOP, onward_headers};
 use crate::outbound::kubelets::Kubelets;
@@ -115,7 +115,7 @@ where
 
 async fn connected(kubelets: &Kubelets, upstream: &Upstream) -> std::io::Result<Stream> {
     let host = upstream.address.map_or_else(|| upstream.host.clone(), |address| address.to_string());
-    let stream = Network::Cluster.dial(&host, upstream.port).await?;
+    let stream = kubelets.dialer.dial(&host, upstream.port).await?;
     let tls = match upstream.scheme {
         Scheme::Http => return Ok(stream),
         Scheme::Https => Arc::new(unverified::client_config(Arc::new(aws_lc_rs::default_provider()))),

@@ -10,7 +10,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
 
-use crate::egress::Network;
+use crate::egress::Dialer;
 use crate::limits;
 
 #[derive(Debug, thiserror::Error)]
@@ -32,25 +32,13 @@ pub enum Schemes {
 /// Cheap to clone.
 #[derive(Clone)]
 pub struct HttpsClient {
-    client: Client<HttpsConnector<Network>, Full<Bytes>>,
+    client: Client<HttpsConnector<Dialer>, Full<Bytes>>,
 }
 
 impl HttpsClient {
     /// `server_name` is the one that certificates must have, if it is not the host of the URL.
-    pub fn new(tls: ClientConfig, server_name: Option<ServerName<'static>>) -> HttpsClient {
-        HttpsClient::of_schemes(Schemes::Https, tls, server_name)
-    }
-
-    pub fn of_schemes(
-        schemes: Schemes,
-        tls: ClientConfig,
-        server_name: Option<ServerName<'static>>,
-    ) -> HttpsClient {
-        HttpsClient::through(Network::ControlPlane, schemes, tls, server_name)
-    }
-
     pub(crate) fn through(
-        network: Network,
+        dialer: Dialer,
         schemes: Schemes,
         tls: ClientConfig,
         server_name: Option<ServerName<'static>>,
@@ -66,7 +54,7 @@ impl HttpsClient {
         let client = Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
             .pool_max_idle_per_host(limits::REMOTE_IDLE_CONNECTIONS)
-            .build(builder.enable_http1().wrap_connector(network));
+            .build(builder.enable_http1().wrap_connector(dialer));
         HttpsClient { client }
     }
 

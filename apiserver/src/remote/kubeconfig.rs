@@ -22,6 +22,7 @@ use serde_json::Value;
 
 use super::https::{HttpsClient, Schemes, TlsError, roots};
 use super::logins::{Login, Logins};
+use crate::egress::{Egress, Network};
 
 #[derive(Debug, thiserror::Error)]
 pub enum KubeconfigError {
@@ -182,7 +183,11 @@ impl Logins {
 }
 
 impl Connection {
-    pub fn from_kubeconfig(path: &Path, schemes: Schemes) -> Result<Connection, KubeconfigError> {
+    pub fn from_kubeconfig(
+        path: &Path,
+        schemes: Schemes,
+        egress: &Egress,
+    ) -> Result<Connection, KubeconfigError> {
         let parsed = Kubeconfig::read(path)?;
         let file = File { path };
         let context = parsed.contexts.iter().find(|entry| entry.name == parsed.current_context);
@@ -203,7 +208,12 @@ impl Connection {
         }
         let name = cluster.tls_server_name.clone().map(ServerName::try_from).transpose();
         let name = name.map_err(|_| file.wrong("tls-server-name is not the name of a host"))?;
-        let https = HttpsClient::of_schemes(schemes, file.tls(cluster, user)?, name);
+        let https = HttpsClient::through(
+            egress.dialer(Network::ControlPlane),
+            schemes,
+            file.tls(cluster, user)?,
+            name,
+        );
         Ok(Connection { server, https, credential: file.credential(user)? })
     }
 }

@@ -15,6 +15,7 @@ use serde_json::Value;
 
 use super::https::Schemes;
 use super::kubeconfig::{Connection, KubeconfigError};
+use crate::egress::Egress;
 use crate::limits;
 use crate::request::User;
 use crate::sharing::{Consumer, Slots};
@@ -37,18 +38,15 @@ pub struct CallError {
 
 impl RemoteWebhook {
     /// `timeout` is for one question with all its attempts.
-    pub fn from_kubeconfig(path: &Path, timeout: Duration) -> Result<RemoteWebhook, KubeconfigError> {
-        Ok(RemoteWebhook::of(Connection::from_kubeconfig(path, Schemes::Https)?, timeout))
-    }
-
-    /// For what may also go to a server nearby without TLS.
-    pub fn of_any_scheme(path: &Path, timeout: Duration) -> Result<RemoteWebhook, KubeconfigError> {
-        Ok(RemoteWebhook::of(Connection::from_kubeconfig(path, Schemes::HttpToo)?, timeout))
-    }
-
-    fn of(connection: Connection, timeout: Duration) -> RemoteWebhook {
+    pub(crate) fn load(
+        path: &Path,
+        schemes: Schemes,
+        timeout: Duration,
+        egress: &Egress,
+    ) -> Result<RemoteWebhook, KubeconfigError> {
+        let connection = Connection::from_kubeconfig(path, schemes, egress)?;
         let url = with_timeout(&connection.server, timeout);
-        RemoteWebhook { connection, url, timeout, calls: Slots::new(limits::WEBHOOK_CALLS) }
+        Ok(RemoteWebhook { connection, url, timeout, calls: Slots::new(limits::WEBHOOK_CALLS) })
     }
 
     /// Posts a body once. Nothing is read from the answer but whether it is a success.

@@ -17,6 +17,7 @@ use tracing::field::Empty;
 use tracing::{Instrument, Span};
 
 use crate::body::{self, Answer};
+use crate::egress::Egress;
 use crate::flowcontrol::{Asked, Class, Listing, TOO_MANY, TooMany};
 use crate::history::{self, past};
 use crate::http::access::{Access, PeerCertificates, starting};
@@ -70,6 +71,11 @@ impl Front {
 
     pub fn extended(self, extension: Option<Arc<dyn Extension>>) -> Front {
         Front { extension, ..self }
+    }
+
+    pub(crate) fn with_egress(mut self, egress: Egress) -> Front {
+        self.past_registry.egress = egress;
+        self
     }
 
     pub(crate) fn with_peers(self, peers: Option<Arc<Peers>>) -> Front {

@@ -11,7 +11,7 @@ use tonic_prost::ProstCodec;
 use super::otlp::{
     ExportRequest, ExportResponse, KeyValue, Resource, ResourceSpans, Scope, ScopeSpans, Span,
 };
-use crate::egress::Network;
+use crate::egress::Dialer;
 
 /// Spans that wait to be sent; the OpenTelemetry default.
 pub(super) const QUEUE: usize = 2048;
@@ -31,8 +31,8 @@ pub struct Exporter {
 }
 
 impl Exporter {
-    pub(super) fn new(spans: mpsc::Receiver<Span>, collector: Endpoint) -> Exporter {
-        let collector = collector.connect_timeout(TIMEOUT).connect_with_connector_lazy(Network::ControlPlane);
+    pub(super) fn new(spans: mpsc::Receiver<Span>, collector: Endpoint, dialer: Dialer) -> Exporter {
+        let collector = collector.connect_timeout(TIMEOUT).connect_with_connector_lazy(dialer);
         Exporter { spans, collector, instance: format!("apiserver-{}", uuid::Uuid::new_v4()) }
     }
 

@@ -20,6 +20,7 @@ pub use context::{TRACEPARENT, TraceContext};
 pub use exporter::Exporter;
 use otlp::{KeyValue, Link, Span, Status};
 
+use crate::egress::{Egress, Network};
 use crate::request::{GROUP_MASTERS, RequestInfo, User};
 
 const GROUP_MONITORING: &str = "system:monitoring";
@@ -51,9 +52,10 @@ pub struct Served<'a> {
 
 impl Tracer {
     /// Until its exporter runs, spans wait.
-    pub fn new(config: TracingConfig) -> Tracer {
+    pub(crate) fn of(config: TracingConfig, egress: &Egress) -> Tracer {
         let (spans, queue) = mpsc::channel(exporter::QUEUE);
-        let exporter = Mutex::new(Some(Exporter::new(queue, config.collector)));
+        let exporter =
+            Mutex::new(Some(Exporter::new(queue, config.collector, egress.dialer(Network::ControlPlane))));
         Tracer { spans, exporter, samples_per_million: config.samples_per_million }
     }
 

@@ -8,6 +8,7 @@ use balsa_kinds::policy::Compiled;
 use balsa_kinds::walk::{int, items, text};
 use serde_json::{Value, json};
 
+use crate::egress::Egress;
 use crate::remote::Logins;
 use crate::webhook::Webhook;
 
@@ -33,16 +34,16 @@ const REVIEWS: [&str; 2] = ["v1", "v1beta1"];
 
 impl Hook {
     /// The webhooks of a configuration. One without rules is for nothing.
-    pub fn all(configuration: &Value, logins: &Logins) -> Vec<Hook> {
+    pub fn all(configuration: &Value, logins: &Logins, egress: &Egress) -> Vec<Hook> {
         let name = text(configuration, "/metadata/name");
         let hooks = items(configuration, "/webhooks").iter();
         hooks
             .filter(|hook| !items(hook, "/rules").is_empty())
-            .map(|hook| Hook::new(name, hook, logins))
+            .map(|hook| Hook::new(name, hook, logins, egress))
             .collect()
     }
 
-    fn new(configuration: &str, hook: &Value, logins: &Logins) -> Hook {
+    fn new(configuration: &str, hook: &Value, logins: &Logins, egress: &Egress) -> Hook {
         let environment = environment(false, true);
         let conditions = items(hook, "/matchConditions")
             .iter()
@@ -61,7 +62,7 @@ impl Hook {
             may_run_dry: matches!(text(hook, "/sideEffects"), "None" | "NoneOnDryRun"),
             wants_changes: text(hook, "/reinvocationPolicy") == "IfNeeded",
             review_version: accepted.find_map(|version| REVIEWS.into_iter().find(|known| *known == version)),
-            server: Webhook::new(&hook["clientConfig"]).authenticated(logins),
+            server: Webhook::of(&hook["clientConfig"], egress).authenticated(logins),
         }
     }
 

@@ -22,6 +22,7 @@ use super::passes::Passes;
 use super::request::{Asked, Write};
 use super::{AdmissionConfig, AdmissionContext};
 use crate::authz::Authorizer;
+use crate::egress::Egress;
 use crate::metrics::AdmissionMetrics;
 use crate::registry::Registry;
 use crate::remote::Logins;
@@ -35,11 +36,12 @@ pub struct Webhooks {
 }
 
 impl Webhooks {
-    pub fn new(metrics: AdmissionMetrics, config: &AdmissionConfig) -> Webhooks {
+    pub(crate) fn of(metrics: AdmissionMetrics, config: &AdmissionConfig, egress: &Egress) -> Webhooks {
         let to_endpoints = config.routes_to_endpoints;
         let hooks = |logins: Logins| {
+            let egress = egress.clone();
             move |[configurations]: [Vec<Value>; 1]| {
-                let hooks = configurations.iter().flat_map(|one| Hook::all(one, &logins));
+                let hooks = configurations.iter().flat_map(|one| Hook::all(one, &logins, &egress));
                 hooks.map(|hook| Hook { server: hook.server.routed(to_endpoints), ..hook }).collect()
             }
         };

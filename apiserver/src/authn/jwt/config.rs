@@ -17,7 +17,7 @@ use super::file::{
     UserRuleSection,
 };
 use super::mapping::{About, Expression, Mapping, Rule, Source};
-use crate::egress::Network;
+use crate::egress::{Egress, Network};
 use crate::remote::{HttpsClient, Schemes, roots, with_causes};
 
 const WELL_KNOWN: &str = "/.well-known/openid-configuration";
@@ -59,6 +59,7 @@ pub struct Surroundings {
     pub own_issuers: Vec<String>,
     /// Of signatures.
     pub algorithms: Vec<Algorithm>,
+    pub(crate) egress: Egress,
 }
 
 impl AuthenticationFile {
@@ -127,7 +128,7 @@ fn issuer(
         check_url(discovery, &field, errors);
     }
     check_audiences(section, place, errors);
-    let network = Network::named(&section.egress_selector_type).filter(|it| it.is_configured());
+    let network = Network::named(&section.egress_selector_type).filter(|it| around.egress.is_configured(*it));
     if network.is_none() && !section.egress_selector_type.is_empty() {
         let why =
             "egress selector must be either controlplane or cluster, and be in --egress-selector-config-file";
@@ -150,7 +151,12 @@ fn issuer(
     Some(IssuerConfig {
         url: url.to_owned(),
         discovery: discovery?,
-        https: HttpsClient::through(network.unwrap_or(Network::Direct), Schemes::Https, tls, None),
+        https: HttpsClient::through(
+            around.egress.dialer(network.unwrap_or(Network::Direct)),
+            Schemes::Https,
+            tls,
+            None,
+        ),
         algorithms: around.algorithms.clone(),
     })
 }

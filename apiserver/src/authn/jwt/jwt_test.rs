@@ -11,7 +11,7 @@ const HEAD: &str = "apiVersion: apiserver.config.k8s.io/v1\nkind: Authentication
 
 fn read(text: &str) -> Result<Vec<JwtConfig>, Vec<String>> {
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
-    let around = Surroundings { own_issuers: vec!["https://cluster".into()], algorithms: Vec::new() };
+    let around = Surroundings { own_issuers: vec!["https://cluster".into()], ..Default::default() };
     let issuers = AuthenticationFile::parse(text)?.issuers(&around);
     issuers.map_err(|errors| errors.iter().map(ToString::to_string).collect())
 }
