@@ -1,21 +1,32 @@
-//! Directories of another cluster that had the same names and URLs.
+//! Directories that have the right names and URLs, but the data of another cluster or snapshot.
 
 use std::fs;
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use balsa_lab::eventually;
+use balsa_lab::{eventually, process};
 
 use crate::load;
-use crate::members::Members;
+use crate::members::{Members, SERVING};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 const KEY: &str = "cluster";
+const WRITES: usize = 15;
 
 /// Founds a cluster that stores `name`, and keeps its directories under that name.
 fn found(members: &mut Members, name: &str) -> Result<()> {
     members.start_all(None)?;
-    (0..3).try_for_each(|member| load::put(&members.endpoint(member), KEY, name).map(drop))?;
+    (0..WRITES).try_for_each(|number| load::put(&members.endpoint(number % 3), KEY, name).map(drop))?;
+    for member in 0..3 {
+        eventually("it knows that the others took part", PATIENCE, || {
+            let marks = fs::read_to_string(members.data_dir(member).join("member/peers/marks"))?;
+            let committed =
+                marks.lines().filter_map(|line| line.trim_end().rsplit('.').next()?.parse::<usize>().ok());
+            ensure!(committed.filter(|index| *index >= WRITES).count() == 2, "{marks}");
+            Ok(())
+        })?;
+    }
     for member in 0..3 {
         members.process(member).stop()?;
         let dir = members.data_dir(member);
@@ -49,7 +60,7 @@ fn a_directory_of_a_cluster_with_equal_flags_is_refused_and_the_majority_goes_on
     (0..2).try_for_each(|member| spawn_on(members, member, "own"))?;
     for name in ["earlier", "later"] {
         spawn_on(members, 2, name)?;
-        expect_exit(members, 2, "most members know m2 from another cluster")?;
+        expect_exit(members, 2, "most members have the data of another cluster")?;
         fs::remove_dir_all(members.data_dir(2))?;
     }
 
@@ -69,11 +80,11 @@ fn a_majority_that_began_again_stops_for_the_member_that_kept_its_data() -> Resu
     (0..2).try_for_each(|member| members.spawn(member, None))?;
     (0..2).try_for_each(|member| members.wait_until_serving(member))?;
     // The new log passes the old one, perhaps with the same terms.
-    (0..30).try_for_each(|number| load::put(&members.endpoint(number % 2), KEY, "new").map(drop))?;
+    (0..2 * WRITES).try_for_each(|number| load::put(&members.endpoint(number % 2), KEY, "new").map(drop))?;
 
     spawn_on(members, 2, "own")?;
 
-    (0..2).try_for_each(|member| expect_exit(members, member, "has begun again without member"))?;
+    (0..2).try_for_each(|member| expect_exit(members, member, "from empty or older disks without member"))?;
     members.kill(2)?;
     members.flags.push("--force-new-cluster");
     members.start(2, None)?;
@@ -100,5 +111,42 @@ fn a_majority_with_another_token_is_refused_also_when_the_member_that_knew_is_go
     (0..2).try_for_each(|member| members.spawn(member, None))?;
     members.wait_until_serving(0)?;
     ensure!(load::get(&members.endpoint(0), KEY)?.as_deref() == Some("other"));
+    Ok(())
+}
+
+#[test]
+fn only_members_that_were_restored_with_the_same_data_form_a_cluster() -> Result<()> {
+    let members = &mut Members::new(3)?;
+    let snapshots = tempfile::tempdir()?;
+    let balsactl = |line: String| {
+        process::run(
+            Command::new(env!("CARGO_BIN_EXE_balsactl")).args(line.split(' ')).current_dir(&snapshots),
+        )
+    };
+    members.start_all(None)?;
+    balsactl(format!("--endpoints={} snapshot save 2", members.endpoint(2)))?;
+    load::put(&members.endpoint(0), KEY, "newer")?;
+    for member in 0..2 {
+        // The read waits until the member has the write.
+        load::get(&members.endpoint(member), KEY)?;
+        balsactl(format!("--endpoints={} snapshot save {member}", members.endpoint(member)))?;
+    }
+    let initial = [0, 1, 2].map(|member| format!("m{member}={}", members.peer_url(member))).join(",");
+    for member in 0..3 {
+        members.kill(member)?;
+        fs::remove_dir_all(members.data_dir(member))?;
+        balsactl(format!(
+            "snapshot restore {member} --name=m{member} --initial-cluster={initial} --initial-advertise-peer-urls={} --data-dir={}",
+            members.peer_url(member),
+            members.data_dir(member).display()
+        ))?;
+    }
+
+    (0..3).try_for_each(|member| members.spawn(member, None))?;
+
+    expect_exit(members, 2, "most members have data that was restored from another snapshot")?;
+    ensure!(!members.process(2).log().contains(SERVING));
+    members.wait_until_serving(0)?;
+    ensure!(load::get(&members.endpoint(0), KEY)?.as_deref() == Some("newer"));
     Ok(())
 }

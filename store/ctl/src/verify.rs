@@ -66,7 +66,12 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
     };
     say(text)?;
     if !findings.is_empty() {
-        return Err(Failure::error("the members do not agree"));
+        let verdict = if members.len() < endpoints.len() {
+            "not all members could be compared"
+        } else {
+            "the members do not agree"
+        };
+        return Err(Failure::error(verdict));
     }
     if format != Format::Json {
         say(format!("the {} members agree\n", members.len()))?;

@@ -18,17 +18,24 @@ pub struct MemberTable {
     /// In force: see [`super::level`].
     level: u32,
     pub(crate) lineage: Option<Lineage>,
+    /// The hash of the data with which a restored cluster began.
+    pub(crate) restore_hash: Option<u32>,
 }
 
 impl MemberTable {
     pub fn new(members: impl IntoIterator<Item = MemberRecord>, removed: BTreeSet<u64>) -> Self {
         let members = members.into_iter().map(|member| (member.member_id, member)).collect();
-        MemberTable { members, removed, level: 0, lineage: None }
+        MemberTable { members, removed, ..Default::default() }
     }
 
     /// The level that a member needs to take part.
     pub fn level(&self) -> u32 {
         self.level
+    }
+
+    /// Returns the hash of a restore until all members have taken part, which the lineage proves.
+    pub(crate) fn unconfirmed_restore(&self) -> Option<u32> {
+        self.restore_hash.filter(|_| self.lineage.is_none())
     }
 
     /// Never goes back.

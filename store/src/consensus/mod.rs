@@ -153,6 +153,12 @@ pub trait Consensus: Send + Sync + 'static {
         Ok(())
     }
 
+    /// Fails if member `from` was restored with other data than this member.
+    #[doc(hidden)]
+    fn check_restore(&self, _from: u64, _hash: u64) -> Result<(), Error> {
+        Ok(())
+    }
+
     /// A channel to the services of member `id`; `None` if there is no such member.
     #[doc(hidden)]
     fn member_channel(&self, _id: u64) -> Option<StampedChannel> {

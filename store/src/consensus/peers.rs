@@ -54,6 +54,8 @@ pub const FROM_KEY: &str = "balsa-from";
 const FROM_URL_KEY: &str = "balsa-from-url";
 /// Absent below cluster version 3.
 const LINEAGE_KEY: &str = "balsa-lineage";
+/// A restored member sends this until it has a lineage.
+const RESTORE_KEY: &str = "balsa-restore";
 
 /// The error that a removed member gets; etcd's text.
 pub const REMOVED: &str = "the member has been permanently removed from the cluster";
@@ -328,7 +330,11 @@ impl Interceptor for Stamp {
         if let Some(url) = &self.from_url {
             request.metadata_mut().insert(FROM_URL_KEY, url.clone());
         }
-        if let Some(lineage) = self.table.borrow().lineage {
+        let table = self.table.borrow();
+        if let Some(hash) = table.unconfirmed_restore() {
+            request.metadata_mut().insert(RESTORE_KEY, hash.into());
+        }
+        if let Some(lineage) = table.lineage {
             request
                 .metadata_mut()
                 .insert(LINEAGE_KEY, lineage.to_string().parse().expect("a lineage is ASCII"));
@@ -371,6 +377,9 @@ impl Interceptor for StampCheck {
         let from = number(FROM_KEY);
         if let Some((from, lineage)) = from.zip(text(LINEAGE_KEY)) {
             self.consensus.check_lineage(from, lineage)?;
+        }
+        if let Some((from, hash)) = from.zip(number(RESTORE_KEY)) {
+            self.consensus.check_restore(from, hash)?;
         }
         if from.is_some_and(|from| self.is_removed(from)) {
             return Err(Status::permission_denied(REMOVED));

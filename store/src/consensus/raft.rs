@@ -23,7 +23,7 @@ use super::proposer::{CommandResult, Queued};
 use super::read_index::Reader;
 use super::rollback::cause::Cause;
 use super::rollback::guard::Guard;
-use super::rollback::strangers;
+use super::rollback::strangers::{Relation, Standing};
 use super::state_machine::StateMachine;
 use super::types::{LeaderId, LogId, TypeConfig};
 use super::write_clock::WriteClock;
@@ -279,8 +279,19 @@ impl Consensus for RaftConsensus {
         let applied_entries = *self.inner.applied.borrow() + 1;
         let peers = &self.inner.routes.peers;
         let table = peers.table();
-        let relation = strangers::relation(applied_entries, &table, from, theirs, peers.cluster_id());
-        self.guard().check_relation(from, relation, &table)
+        let standing = Standing {
+            cluster_id: peers.cluster_id(),
+            applied_entries,
+            table: &table,
+            stored_by_caller: self.guard().stored_by(from),
+        };
+        self.guard().check_relation(from, standing.relation(from, theirs), &table)
+    }
+
+    fn check_restore(&self, from: u64, hash: u64) -> Result<(), Error> {
+        let table = self.inner.routes.peers.table();
+        let differs = table.unconfirmed_restore().is_some_and(|own| u64::from(own) != hash);
+        self.guard().check_relation(from, if differs { Relation::Stranger } else { Relation::Same }, &table)
     }
 
     fn member_channel(&self, id: u64) -> Option<StampedChannel> {

@@ -14,6 +14,7 @@ use balsa_base::atomic_file;
 
 use super::Member;
 use crate::config::Settings;
+use crate::consensus::rollback::strangers;
 use crate::limits::FOREIGN_PEER_INTERVAL;
 use crate::membership::join;
 use crate::mvcc::Mvcc;
@@ -24,7 +25,6 @@ use crate::repair::known_peers;
 const FOUNDER_FILE: &str = "member/peers/founder";
 /// This file holds the last refusal, after a line that names its flags. The peer that knew may be gone at the next start.
 const REFUSAL_FILE: &str = "member/peers/refusal";
-const ADVICE: &str = "bring back that member's directory, or move this one away and replace the member";
 
 pub(crate) struct ForeignCheck<'a> {
     pub settings: &'a Settings,
@@ -66,8 +66,8 @@ impl ForeignCheck<'_> {
             // This needs no record, because the member cannot serve without those others.
             if member.started.guard().strangers().are_majority(&table) {
                 return io::Error::other(format!(
-                    "most members know {} from another cluster, which was founded with equal flags: {ADVICE}",
-                    config.name
+                    "most members have {}: give this member the same data as theirs, or move this directory away and replace the member",
+                    strangers::difference(&table)
                 ));
             }
             if let Err(error) = self.ask_peers().await {
@@ -88,7 +88,7 @@ impl ForeignCheck<'_> {
         let by_urls = join::other_ids(&known, self.ids).filter(|_| has_other_urls);
         let Some((cluster_id, member_id)) = by_cluster.or(by_urls) else { return Ok(()) };
         let refusal = format!(
-            "it belongs to member {:x} of cluster {:x}, but {} is member {member_id:x} of cluster {cluster_id:x}: {ADVICE}",
+            "it belongs to member {:x} of cluster {:x}, but {} is member {member_id:x} of cluster {cluster_id:x}: bring back that member's directory, or move this one away and replace the member",
             self.ids.1, self.ids.0, config.name
         );
         if let Err(error) = self.record(&refusal) {

@@ -98,7 +98,7 @@ fn choose(config: &Config, answers: &[RunningCluster]) -> Result<(u64, u64), Joi
     if !config.joins_existing_cluster {
         if let Some(other) = answers.iter().find(|running| running.cluster_id != config.cluster_id()) {
             tracing::warn!(
-                "a member of --initial-cluster belongs to cluster {:x}, but the flags describe cluster {:x}: to join it, empty the data directory and start with --initial-cluster-state=existing",
+                "a member of --initial-cluster belongs to cluster {:x}, but the flags describe cluster {:x}: a new member of the first needs an empty data directory and --initial-cluster-state=existing",
                 other.cluster_id,
                 config.cluster_id()
             );

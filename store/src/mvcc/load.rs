@@ -26,6 +26,7 @@ pub const REMOVED_MEMBER_PREFIX: &[u8] = b"member_removed/";
 /// The level that a member needs to take part: see [`crate::cluster::level`].
 pub const LEVEL_IN_FORCE: &[u8] = b"level";
 pub(crate) const LINEAGE: &[u8] = b"lineage";
+pub(crate) const RESTORE_HASH: &[u8] = b"restore_hash";
 
 pub(crate) const APPLIED_INDEX: &[u8] = b"applied_index";
 pub(crate) const APPLIED_LOG_ID: &[u8] = b"applied_log_id";
@@ -106,6 +107,7 @@ pub(crate) fn load_members(view: &dyn View) -> Result<MemberTable, BackendError>
         let lineage = str::from_utf8(&bytes).ok().and_then(Lineage::parse);
         table.lineage = Some(lineage.ok_or_else(|| corrupt(Column::Meta, LINEAGE))?);
     }
+    table.restore_hash = number(view, RESTORE_HASH)?.and_then(|hash| hash.try_into().ok());
     Ok(table)
 }
 

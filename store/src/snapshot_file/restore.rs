@@ -8,7 +8,9 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use balsa_wire::store::MemberRecord;
 use prost::Message;
@@ -24,6 +26,7 @@ use crate::membership::{self, id_file};
 use crate::mvcc::codec::{self, Kind, Meta, Record};
 use crate::mvcc::load;
 use crate::revision::Revision;
+use crate::scrub::digest::{self, Interrupted};
 
 /// The snapshot to restore, and the member that it becomes.
 #[derive(Debug, Clone)]
@@ -108,8 +111,8 @@ fn build(
     let member_id = id_of(options, &options.name);
     let cluster_id = membership::cluster_id(members.keys().copied());
     let seed = stored::seed(members.clone()).map_err(RestoreError::Seed)?;
-    let backend = RocksBackend::open(&dir.join("state"), None)?;
-    let Imported { mut revision, changes } = import::import_without(file, &backend, is_left_out)?;
+    let backend: Arc<dyn Backend> = Arc::new(RocksBackend::open(&dir.join("state"), None)?);
+    let Imported { mut revision, changes } = import::import_without(file, &*backend, is_left_out)?;
     let mut last = WriteBatch::default();
     if options.bump_revision > 0 {
         revision = bump(revision, options.bump_revision)?;
@@ -118,12 +121,31 @@ fn build(
     place(&mut last, revision, &seed);
     table(&mut last, &members);
     backend.write(&last)?;
+    if members.len() > 1 {
+        record_hash(&backend)?;
+    }
     backend.sync()?;
     log_store::seed(&dir.join("wal"), (cluster_id, member_id), &seed)?;
     // So that a start need not repeat the flags, as etcd's documents leave them out then.
     id_file::write(dir, (cluster_id, member_id))
         .map_err(|source| RestoreError::DataDir { path: options.data_dir.clone(), source })?;
     Ok(Restored { revision, changes, member_id, cluster_id })
+}
+
+/// Members with different hashes refuse each other. Files that two members saved at one revision give the same hash.
+fn record_hash(backend: &Arc<dyn Backend>) -> Result<(), BackendError> {
+    let version = load::load(backend)?.version;
+    let digest =
+        match backend.read(|view| Ok(digest::of(view, &version, &mut || ControlFlow::Continue(()))))? {
+            Ok(digest) => digest,
+            Err(Interrupted::Unreadable(error)) => return Err(error),
+            Err(Interrupted::Cancelled) => unreachable!("nothing cancels this read"),
+        };
+    let hash =
+        crc32c::crc32c_append(crc32c::crc32c(&digest.encode_to_vec()), &version.revision.to_be_bytes());
+    let mut batch = WriteBatch::default();
+    batch.put(Column::Meta, load::RESTORE_HASH, codec::i64_value(hash.into()));
+    backend.write(&batch)
 }
 
 fn id_of(options: &Options, name: &str) -> u64 {

@@ -21,6 +21,7 @@ use tower::{Service, ServiceExt};
 use super::guard::{Claim, Guard};
 use super::mark::{self, Marks};
 use crate::consensus::{MemberNode, Routes, peer_traffic};
+use crate::error::Error;
 use crate::limits::{MARK_EXCHANGE_INTERVAL, PEER_PAGE_TIMEOUT};
 
 const SERVICE: &str = "balsa.store.v1.Marks";
@@ -84,22 +85,37 @@ impl Exchange {
     /// Never returns.
     async fn keep_informed(&self, member: u64, node: &MemberNode) {
         let mut told = Marks::new();
+        let mut has_warned = false;
         let mut due = Instant::now();
         loop {
             sleep(self.election_timeout / LOOKS_PER_ELECTION_TIMEOUT).await;
             let marks = self.report();
             let leads = marks.contains_key(&self.own_id);
             let is_due = Instant::now() >= due || (leads && marks != told);
-            if is_due && self.call_member(member, node).await {
-                told = marks;
-                due = Instant::now() + MARK_EXCHANGE_INTERVAL;
+            if !is_due {
+                continue;
+            }
+            match self.call_member(member, node).await {
+                Ok(()) => {
+                    told = marks;
+                    due = Instant::now() + MARK_EXCHANGE_INTERVAL;
+                    has_warned = false;
+                }
+                Err(refusal) if !has_warned && refusal.message() == Error::ClusterIdMismatch.to_string() => {
+                    tracing::warn!(
+                        "the store at {} belongs to another cluster than this member's data directory",
+                        node.peer_urls.join(",")
+                    );
+                    has_warned = true;
+                }
+                Err(_) => {}
             }
         }
     }
 
-    /// Returns whether the member has answered.
-    async fn call_member(&self, member: u64, node: &MemberNode) -> bool {
-        let Ok(channel) = self.routes.peers.direct(member, node) else { return false };
+    async fn call_member(&self, member: u64, node: &MemberNode) -> Result<(), Status> {
+        let no_answer = || Status::unavailable("the member does not answer");
+        let channel = self.routes.peers.direct(member, node).map_err(|_| no_answer())?;
         let mut request = Request::post(PATH)
             .header(header::CONTENT_TYPE, "application/grpc")
             .body(Body::empty())
@@ -108,13 +124,12 @@ impl Exchange {
         let call = channel.oneshot(request).map(|answer| Some(answer.ok()?.into_parts().0.headers)).boxed();
         // With a new connection, this takes three round trips.
         let patience = (2 * self.election_timeout).min(PEER_PAGE_TIMEOUT);
-        let Ok(Some(headers)) = timeout(patience, call).await else {
-            return false;
-        };
-        match Status::from_header_map(&headers).map(|status| status.code()) {
-            Some(Code::Ok) => self.hear(member, &headers).await.is_ok(),
-            Some(Code::Unimplemented) => true,
-            Some(_) | None => false,
+        let headers = timeout(patience, call).await.ok().flatten().ok_or_else(no_answer)?;
+        let status = Status::from_header_map(&headers).ok_or_else(no_answer)?;
+        match status.code() {
+            Code::Ok => self.hear(member, &headers).await,
+            Code::Unimplemented => Ok(()),
+            _ => Err(status),
         }
     }
 

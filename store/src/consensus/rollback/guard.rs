@@ -172,18 +172,20 @@ impl Guard {
             Relation::Same => return Ok(()),
             Relation::Survivor if !self.inner.is_forced => {
                 let text = format!(
-                    "its cluster has begun again without member {from:x}, which still has the data from before; each side may hold \
+                    "its cluster has gone on from empty or older disks without member {from:x}, which kept its data; each side may hold \
                      the only copy of acknowledged writes"
                 );
                 self.quarantine(Cause { text, is_replaceable: false });
             }
-            Relation::Survivor | Relation::Stranger => {
-                if table.get(from).is_some() {
-                    self.inner.strangers.note(from);
-                }
-            }
+            Relation::Survivor | Relation::Stranger => self.inner.strangers.note(from, table),
         }
         Err(Error::ClusterIdMismatch)
+    }
+
+    /// Returns how many entries `member` is known to have stored.
+    pub(crate) fn stored_by(&self, member: u64) -> u64 {
+        let mark = self.inner.marks.lock().get(&member).copied();
+        mark.and_then(|mark| mark.matched.max(mark.committed)).map_or(0, |entry| entry.index + 1)
     }
 
     pub(crate) fn strangers(&self) -> &Strangers {

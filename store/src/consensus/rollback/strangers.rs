@@ -1,7 +1,7 @@
 //! Judges a caller by its [`Lineage`], and remembers the *strangers*: callers with this cluster's id and another history.
 //!
-//! A cluster gets its lineage only after all of its members have taken part. So if a stranger is a member here, one of the two
-//! directories was exchanged, and the majority goes on. If it never took part here, this cluster began on emptied disks.
+//! If a stranger has stored this lineage before, one of the two directories was exchanged, and the majority goes on.
+//! If it never has, this history began without it, on disks that were emptied or rolled back.
 
 use std::collections::BTreeMap;
 
@@ -22,24 +22,39 @@ pub(crate) enum Relation {
     Survivor,
 }
 
-/// Read `applied_entries` before `table`, so that the table includes them.
-pub(crate) fn relation(
-    applied_entries: u64,
-    table: &MemberTable,
-    from: u64,
-    theirs: Lineage,
-    cluster_id: u64,
-) -> Relation {
-    match table.lineage {
-        Some(own) if own == theirs => return Relation::Same,
-        None if applied_entries < theirs.log_index => return Relation::Same,
-        Some(_) | None => {}
+/// What this member knows when a call arrives.
+pub(crate) struct Standing<'a> {
+    pub cluster_id: u64,
+    /// Read this before `table`, so that the table includes them.
+    pub applied_entries: u64,
+    pub table: &'a MemberTable,
+    /// The number of this cluster's entries that the caller is known to have stored.
+    pub stored_by_caller: u64,
+}
+
+impl Standing<'_> {
+    pub(crate) fn relation(&self, from: u64, theirs: Lineage) -> Relation {
+        let table = self.table;
+        match table.lineage {
+            Some(own) if own == theirs => return Relation::Same,
+            None if self.applied_entries < theirs.log_index => return Relation::Same,
+            Some(own) if self.stored_by_caller >= own.log_index => return Relation::Stranger,
+            Some(_) | None => {}
+        }
+        // An operator who has added or removed a member has accepted this cluster without the caller.
+        let has_only_founders = table.removed().next().is_none()
+            && ids::cluster_id(table.iter().map(|member| member.member_id)) == self.cluster_id;
+        if has_only_founders || table.get(from).is_some() { Relation::Survivor } else { Relation::Stranger }
     }
-    let has_taken_part = table.lineage.is_some() && table.get(from).is_some();
-    // An operator who has added or removed a member has accepted this cluster.
-    let has_only_founders = table.removed().next().is_none()
-        && ids::cluster_id(table.iter().map(|member| member.member_id)) == cluster_id;
-    if has_only_founders && !has_taken_part { Relation::Survivor } else { Relation::Stranger }
+}
+
+/// Says what a stranger has that this member does not.
+pub(crate) fn difference(table: &MemberTable) -> &'static str {
+    if table.unconfirmed_restore().is_some() {
+        "data that was restored from another snapshot, or with another --bump-revision"
+    } else {
+        "the data of another cluster, which was founded with equal flags"
+    }
 }
 
 /// When each member has last called as a stranger.
@@ -47,11 +62,12 @@ pub(crate) fn relation(
 pub(crate) struct Strangers(Mutex<BTreeMap<u64, Instant>>);
 
 impl Strangers {
-    pub(crate) fn note(&self, member: u64) {
+    pub(crate) fn note(&self, member: u64, table: &MemberTable) {
+        if table.get(member).is_none() {
+            return;
+        }
         if !self.contains(member) {
-            tracing::warn!(
-                "member {member:x} is refused: its data directory and this one are of two clusters that were founded with equal flags"
-            );
+            tracing::warn!("member {member:x} is refused: it has {}", difference(table));
         }
         self.0.lock().insert(member, Instant::now());
     }
@@ -72,21 +88,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_caller_that_never_took_part_stops_an_unchanged_cluster() {
+    fn only_a_caller_that_never_took_part_stops_a_cluster() {
         let theirs = Lineage { log_index: 7, unix_ms: 1 };
         let other = Lineage { unix_ms: 2, ..theirs };
-        for (own, applied_entries, members, from, expected) in [
-            (Some(theirs), 9, [1, 2, 3], 2, Relation::Same),
-            (None, 6, [1, 2, 3], 2, Relation::Same),
-            (None, 7, [1, 2, 3], 2, Relation::Survivor),
-            (Some(other), 9, [1, 2, 3], 2, Relation::Stranger),
-            (Some(other), 9, [1, 2, 3], 5, Relation::Survivor),
-            (Some(other), 9, [1, 2, 4], 5, Relation::Stranger),
+        for (own, applied_entries, members, from, stored_by_caller, expected) in [
+            (Some(theirs), 9, [1, 2, 3], 2, 0, Relation::Same),
+            (None, 6, [1, 2, 3], 2, 0, Relation::Same),
+            (None, 7, [1, 2, 3], 2, 0, Relation::Survivor),
+            (Some(other), 9, [1, 2, 3], 2, 7, Relation::Stranger),
+            (Some(other), 9, [1, 2, 4], 2, 6, Relation::Survivor),
+            (Some(other), 9, [1, 2, 3], 5, 0, Relation::Survivor),
+            (Some(other), 9, [1, 2, 4], 5, 0, Relation::Stranger),
         ] {
             let records = members.map(|member_id| MemberRecord { member_id, ..Default::default() });
             let mut table = MemberTable::new(records, Default::default());
             table.lineage = own;
-            let found = relation(applied_entries, &table, from, theirs, ids::cluster_id([1, 2, 3]));
+            let cluster_id = ids::cluster_id([1, 2, 3]);
+            let found = Standing { cluster_id, applied_entries, table: &table, stored_by_caller }
+                .relation(from, theirs);
             assert_eq!(
                 found, expected,
                 "{own:?} after {applied_entries} entries, with {members:?}, called by {from}"

@@ -16,10 +16,21 @@ const DAMAGED: usize = 1;
 const THIRD: usize = 2;
 const WRITES: i64 = 50;
 
+/// The first write gives the cluster its lineage, so that all later copies of its disks share that.
+fn found(adjust: impl Fn(&mut Config)) -> Cluster {
+    let cluster = Cluster::start(3, adjust);
+    cluster.elect(LEADER);
+    cluster.block_on(async |cluster| {
+        for member in [LEADER, DAMAGED, THIRD] {
+            cluster.put_patiently(member, "founded").await;
+        }
+    });
+    cluster
+}
+
 /// Three members under [`LEADER`]. [`DAMAGED`] has been stopped once, for a copy of its disk.
 fn start(adjust: impl Fn(&mut Config)) -> Cluster {
-    let mut cluster = Cluster::start(3, adjust);
-    cluster.elect(LEADER);
+    let mut cluster = found(adjust);
     stop_for_a_copy(&mut cluster, DAMAGED);
     cluster
 }
@@ -33,8 +44,7 @@ fn stop_for_a_copy(cluster: &mut Cluster, member: usize) {
 
 /// Only [`LEADER`] runs afterwards. It and [`DAMAGED`] have acknowledged writes that [`THIRD`] lacks.
 fn with_writes_on_two_disks() -> Cluster {
-    let mut cluster = Cluster::start(3, |_| {});
-    cluster.elect(LEADER);
+    let mut cluster = found(|_| {});
     // It stops before the copy is made, so that it knows of nothing that the copy lacks.
     cluster.kill(THIRD);
     stop_for_a_copy(&mut cluster, DAMAGED);
