@@ -18,15 +18,15 @@ use std::time::Duration;
 use balsa_base::flags::kubernetes::{Features, LogFlags, gates};
 use balsa_base::flags::{Refused, duration, value};
 use balsa_client::ClientConfig;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::election::{self, LeaderElection};
 use balsa_controller_runtime::error::{Error, read_file};
 use balsa_controller_runtime::flags::autoscaler::AutoscalerFlags;
 use balsa_controller_runtime::flags::{self, client_config, number, period};
 use balsa_controller_runtime::health::{self, HealthConfig};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::provider::Cloud;
+use balsa_controller_runtime::reconcile::world::settings::Settings;
 use balsa_controller_runtime::token_key::TokenKey;
-use balsa_controller_runtime::world::provider::Cloud;
-use balsa_controller_runtime::world::settings::Settings;
 use clap::{ArgAction, Args};
 use ipnet::IpNet;
 use tracing::warn;
@@ -34,9 +34,9 @@ use tracing::warn;
 use self::config_file::ConfigFile;
 use self::refused::KubeControllerManager;
 use self::workers::Workers;
-use crate::catalog;
 pub use crate::compat::args::*;
 use crate::identity::certificates::SigningFlags;
+use crate::registry;
 
 #[derive(Args, Clone, Debug)]
 pub struct ControllersArgs {
@@ -51,7 +51,7 @@ pub struct ControllersArgs {
     #[arg(long, default_value = "")]
     pub master: String,
     /// Comma-separated controllers to run: `*` enables the default set, `NAME` enables one, `-NAME` disables one
-    #[arg(long, value_parser = catalog::check, default_value = "*", allow_hyphen_values = true)]
+    #[arg(long, value_parser = registry::check, default_value = "*", allow_hyphen_values = true)]
     pub controllers: Vec<String>,
     #[command(flatten)]
     pub health: health::flags::HealthArgs,
@@ -235,8 +235,8 @@ impl ControllersArgs {
         let first = if self.enable_garbage_collector { "" } else { "-garbagecollector," };
         let list = format!("{first}{}", self.controllers.join(","));
         let features = Features::of(&self.feature_gates);
-        catalog::skipped(&list, features).iter().for_each(|line| warn!("{line}"));
-        let selected = catalog::PRESENT
+        registry::skipped(&list, features).iter().for_each(|line| warn!("{line}"));
+        let selected = registry::PRESENT
             .iter()
             .filter(|entry| entry.is_selected(&list) && entry.missing_gate(features).is_none());
         selected.map(|entry| self.workers.applied_to(entry)).collect()

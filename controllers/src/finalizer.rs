@@ -2,7 +2,7 @@
 
 use balsa_client::Resource;
 use balsa_controller_runtime::object::{has_finalizer, is_deleting};
-use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::reconcile::world::action::Action;
 
 /// Whether only the finalizer keeps it, as far as this controller knows.
 pub fn waits<K: Resource>(object: &K, finalizer: &str) -> bool {

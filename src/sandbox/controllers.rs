@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result};
 use balsa_apiserver::pki;
-use balsa_controllers::{ControllersArgs, ControllersConfig, catalog, run_controllers};
+use balsa_controllers::{ControllersArgs, ControllersConfig, registry, run_controllers};
 
 use super::servers::flag_name;
 use crate::host::layout::Layout;
@@ -16,10 +16,10 @@ pub const VARIABLE: &str = "BALSA_CONTROLLERS";
 pub fn parse(list: &str) -> Result<String, String> {
     let complete = |word: &str| {
         let long = format!("{word}-controller");
-        if catalog::find(long.trim_start_matches('-')).is_some() { long } else { word.to_owned() }
+        if registry::find(long.trim_start_matches('-')).is_some() { long } else { word.to_owned() }
     };
     let names = list.split([',', ' ']).filter(|word| !word.is_empty()).map(complete);
-    catalog::check(&Vec::from_iter(names).join(","))
+    registry::check(&Vec::from_iter(names).join(","))
 }
 
 /// `None` if the lists are empty. The result no longer needs the kubeconfig of `layout`.

@@ -1,19 +1,18 @@
 //! Provides the caches, the work loop, leader election and the secure port for the controllers and the scheduler.
 //!
 //! Objects are decoded here, so that an edit to a controller does not compile that code again.
+//! Items that this documentation hides are for Balsa's own crates, and may change.
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
-pub mod act;
-pub mod driver;
+mod compat;
 pub mod election;
 pub mod health;
 pub mod local_provider;
-pub mod questions;
+#[doc(hidden)]
+pub mod reconcile;
 pub mod recorder;
-pub mod world;
 
-mod cause;
 pub mod device;
 pub mod disk;
 pub mod node;
@@ -32,3 +31,5 @@ pub mod metrics;
 pub mod names;
 pub mod token_key;
 pub mod upstream_names;
+
+pub use compat::{act, driver, questions, world};

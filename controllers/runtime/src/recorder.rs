@@ -18,8 +18,8 @@ use tracing::debug;
 
 use crate::limits::{NOTE_WRITERS, NOTES_QUEUED, NOTES_REMEMBERED};
 use crate::object::api_time;
+use crate::reconcile::world::action::{Note, Severity};
 use crate::target::{KindRef, resource_type};
-use crate::world::action::{Note, Severity};
 
 /// Hands notes to the recorder's tasks. The notes about one object go to one task, so they keep their order.
 #[derive(Clone)]

@@ -11,8 +11,8 @@ use balsa_client::{
 };
 use balsa_controller_runtime::object::{annotation, api_time, revision_of, uid_of};
 use balsa_controller_runtime::pod::{DISRUPTION_TARGET, condition};
+use balsa_controller_runtime::reconcile::world::action::{Note, Severity};
 use balsa_controller_runtime::recorder::Recorder;
-use balsa_controller_runtime::world::action::{Note, Severity};
 use futures::{StreamExt, stream};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ObjectReference, Pod};

@@ -61,7 +61,7 @@ async fn kubeadms_command_lines_start_both_components() {
     let controllers = machine.controllers("").unwrap();
     assert_eq!(
         controllers.controllers.len(),
-        catalog::PRESENT.len() - 4,
+        registry::PRESENT.len() - 4,
         "three gates are off, and selinux-warning"
     );
     assert_eq!(controllers.settings.signing.authorities.len(), 4);

@@ -6,20 +6,20 @@ use std::time::Duration;
 
 use balsa_base::flags::kubernetes::{LogFlags, gates};
 use balsa_base::flags::{Refused, value};
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::election::ElectionArgs;
 use balsa_controller_runtime::error::Error;
 use balsa_controller_runtime::flags::{client_config, period};
 use balsa_controller_runtime::health::flags::HealthArgs;
 use balsa_controller_runtime::local_provider::{AddressRange, Local};
-use balsa_controller_runtime::world::provider::Cloud;
-use balsa_controller_runtime::world::settings::Settings;
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::provider::Cloud;
+use balsa_controller_runtime::reconcile::world::settings::Settings;
 use clap::{ArgAction, Args, value_parser};
 use ipnet::Ipv4Net;
 
 use super::ControllersConfig;
 use super::cloud_refused::CloudControllerManager;
-use crate::catalog::{CLOUD_ENTRIES, Entry};
+use crate::registry::{CLOUD_ENTRIES, Entry};
 
 /// Where cloud-controller-manager answers health checks.
 pub const PORT: u16 = 10258;

@@ -1,11 +1,11 @@
-//! `--concurrent-…-syncs`: one flag for each controller that has one in the catalog.
+//! `--concurrent-…-syncs`: one flag for each controller that has one in the registry.
 
 use std::collections::BTreeMap;
 
-use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::reconcile::driver::Controller;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, value_parser};
 
-use crate::catalog::{Entry, PRESENT};
+use crate::registry::{Entry, PRESENT};
 
 /// The numbers that were given, by flag.
 #[derive(Clone, Debug)]

@@ -7,13 +7,13 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::node::{has_taint, is_ready, taints};
 use balsa_controller_runtime::object::{is_deleting, name_of};
-use balsa_controller_runtime::world::World;
-use balsa_controller_runtime::world::action::{Action, Severity};
-use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
-use balsa_controller_runtime::world::provider::Power;
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::World;
+use balsa_controller_runtime::reconcile::world::action::{Action, Severity};
+use balsa_controller_runtime::reconcile::world::ask::{Answer, Outside, Question};
+use balsa_controller_runtime::reconcile::world::provider::Power;
 use balsa_machinery::taint::NO_SCHEDULE;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, Taint};

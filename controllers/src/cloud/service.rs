@@ -10,13 +10,13 @@
 use std::time::Duration;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::object::{api_time, has_finalizer, is_deleting};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::action::{Action, Severity};
+use balsa_controller_runtime::reconcile::world::provider::{Balancer, withdraw};
+use balsa_controller_runtime::reconcile::world::{Change, World};
 use balsa_controller_runtime::service::{condition, ingress};
 use balsa_controller_runtime::target::Target;
-use balsa_controller_runtime::world::action::{Action, Severity};
-use balsa_controller_runtime::world::provider::{Balancer, withdraw};
-use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{LoadBalancerIngress, Service};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;

@@ -9,7 +9,7 @@ pub mod taint_eviction;
 
 use std::sync::Arc;
 
-use balsa_controller_runtime::world::{POOL, World};
+use balsa_controller_runtime::reconcile::world::{POOL, World};
 use k8s_openapi::api::resource::v1::ResourceSlice;
 
 /// The slices of the pool's newest generation. The driver is about to replace the others.

@@ -5,11 +5,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use balsa_base::metrics::instrument::Histogram;
 use balsa_base::metrics::page::Page;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::metrics;
 use balsa_controller_runtime::object::{annotation, is_deleting, namespace_of};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::{Delta, World};
 use balsa_controller_runtime::volume::volume_name;
-use balsa_controller_runtime::world::{Delta, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, PersistentVolumeSpec};
 use k8s_openapi::api::storage::v1::VolumeAttachment;

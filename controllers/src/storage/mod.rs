@@ -12,8 +12,8 @@ pub mod volume_protection;
 use std::sync::Arc;
 
 use balsa_controller_runtime::object::{key_of, uid_of};
+use balsa_controller_runtime::reconcile::world::World;
 use balsa_controller_runtime::volume::{reservation, volume_name};
-use balsa_controller_runtime::world::World;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 
 /// The volume of a claim, if the two name each other.

@@ -5,13 +5,13 @@
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::act::Actor;
 use balsa_controller_runtime::limits::OWN_WRITE_WAIT;
+use balsa_controller_runtime::reconcile::act::Actor;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::feed::Feeds;
+use balsa_controller_runtime::reconcile::world::settings::Settings;
+use balsa_controller_runtime::reconcile::world::{Change, OwnerFinding, World};
 use balsa_controller_runtime::target::OwnerId;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::feed::Feeds;
-use balsa_controller_runtime::world::settings::Settings;
-use balsa_controller_runtime::world::{Change, OwnerFinding, World};
 use balsa_controller_testing::server::Server;
 use k8s_openapi::api::core::v1::ServiceAccount;
 use serde_json::json;

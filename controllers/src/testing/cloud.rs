@@ -4,12 +4,12 @@
 use async_trait::async_trait;
 use balsa_client::{Error, ObjectKey};
 use balsa_controller_runtime::object::name_of;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::ask::Outside;
-use balsa_controller_runtime::world::provider::{
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::ask::Outside;
+use balsa_controller_runtime::reconcile::world::provider::{
     Balancer, Cloud, Instance, Power, Provider, Refusals, Route,
 };
-use balsa_controller_runtime::world::{Change, World};
+use balsa_controller_runtime::reconcile::world::{Change, World};
 use balsa_controller_testing::pki::parse_flags;
 use k8s_openapi::api::core::v1::{LoadBalancerIngress, Node, Service};
 use serde_json::from_value;

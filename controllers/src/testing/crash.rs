@@ -7,8 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use balsa_controller_runtime::driver::Controller;
-use balsa_controller_testing::cluster::{Cluster, Snapshot};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_testing::fake::{Cluster, Snapshot};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
@@ -168,7 +168,7 @@ fn difference(wanted: &State, found: &State) -> String {
 #[test]
 #[should_panic(expected = "+1 created")]
 fn a_controller_that_records_its_work_afterwards_is_caught() {
-    use balsa_controller_runtime::world::action::Action;
+    use balsa_controller_runtime::reconcile::world::action::Action;
 
     let mut careless = crate::workloads::replicaset::CONTROLLER;
     careless.plan = |world, key, _| {

@@ -6,12 +6,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::act::Actor;
-use balsa_controller_runtime::driver::{Controller, Driver};
+use balsa_controller_runtime::reconcile::act::Actor;
+use balsa_controller_runtime::reconcile::driver::{Controller, Driver};
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::settings::Settings;
+use balsa_controller_runtime::reconcile::world::{Change, Delta, Tabled, World};
 use balsa_controller_runtime::target::Target;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::settings::Settings;
-use balsa_controller_runtime::world::{Change, Delta, Tabled, World};
 use balsa_controller_testing::server::Server;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Namespace;

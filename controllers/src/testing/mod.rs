@@ -25,7 +25,7 @@ fn scripts() {
     let only = std::env::var("SCRIPT").unwrap_or_default();
     paths.retain(|path| path.file_name().is_some_and(|name| name.to_string_lossy().contains(&only)));
     assert!(!paths.is_empty(), "no scripts in {}", folder.display());
-    let mut idle: Vec<_> = crate::run::all().iter().map(|controller| controller.name).collect();
+    let mut idle: Vec<_> = crate::manager::all().iter().map(|controller| controller.name).collect();
     let mut failed = Vec::new();
     for path in paths {
         println!("{}", path.display());

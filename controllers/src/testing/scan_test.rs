@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::world::reads::count_reads;
-use balsa_controller_runtime::world::settings::Settings;
-use balsa_controller_testing::cluster::Cluster;
+use balsa_controller_runtime::reconcile::world::reads::count_reads;
+use balsa_controller_runtime::reconcile::world::settings::Settings;
+use balsa_controller_testing::fake::Cluster;
 use jiff::SignedDuration;
 use serde_json::{Value, json};
 
@@ -98,7 +98,7 @@ impl Bench {
             pod["status"] = json!({ "phase": if number % 2 == 0 { "Running" } else { "Succeeded" } });
             cluster.put(pod);
         }
-        let mut bench = Self { cluster, queues: Queues::new(crate::run::all()) };
+        let mut bench = Self { cluster, queues: Queues::new(crate::manager::all()) };
         bench.drain();
         bench
     }
@@ -117,7 +117,7 @@ impl Bench {
     }
 
     fn drain(&mut self) {
-        drain(&mut self.cluster, &mut self.queues, &crate::run::all());
+        drain(&mut self.cluster, &mut self.queues, &crate::manager::all());
     }
 }
 

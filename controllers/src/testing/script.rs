@@ -27,10 +27,10 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::reconcile::driver::Controller;
 use balsa_controller_runtime::target::Deletion;
 use balsa_controller_runtime::token_key::TokenKey;
-use balsa_controller_testing::cluster::Cluster;
+use balsa_controller_testing::fake::Cluster;
 use balsa_controller_testing::pki::{TestCa, parse_flags};
 use serde_json::{Value, json};
 
@@ -52,7 +52,7 @@ struct Session {
 
 /// Runs a script. Returns it with the output that came out, and the controllers that wrote.
 pub fn run(text: &str) -> (String, BTreeSet<&'static str>) {
-    let mut queues = Queues::new(run::all());
+    let mut queues = Queues::new(manager::all());
     queues.restart_hurries = text.contains("# A restart forgets the rate limit.");
     let mut session = Session { cluster: Cluster::default(), queues, pods_run: 0, ca: TestCa::new("test") };
     let mut output = String::new();
@@ -197,7 +197,7 @@ impl Session {
 
 fn controllers(names: &str) -> Vec<Controller> {
     let find = |name: &str| {
-        let found = run::all()
+        let found = manager::all()
             .into_iter()
             .find(|one| run::is_called(one, name) || one.name == format!("{name}-controller"));
         found.unwrap_or_else(|| panic!("no controller {name}"))

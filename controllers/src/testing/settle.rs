@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::act::step::Step;
-use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::world::Source;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::reads::count_reads;
-use balsa_controller_testing::cluster::Cluster;
+use balsa_controller_runtime::reconcile::act::step::Step;
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::Source;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::reads::count_reads;
+use balsa_controller_testing::fake::Cluster;
 use jiff::Timestamp;
 
 /// Plans with actions in one settling; more means that controllers fight.
@@ -188,9 +188,9 @@ fn as_declared<T>(controller: &str, work: impl FnOnce() -> T) -> T {
 }
 
 fn assert_declared(controller: &str, source: Source) {
-    let declared = crate::catalog::sources(controller);
+    let declared = crate::registry::sources(controller);
     assert!(
         declared.contains(&source),
-        "{controller} looks at {source:?}: add it to its line in the catalog"
+        "{controller} looks at {source:?}: add it to its line in the registry"
     );
 }

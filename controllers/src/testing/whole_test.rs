@@ -3,9 +3,9 @@
 use balsa_client::{ClientConfig, Credential, ObjectKey};
 use balsa_controller_runtime::election::LeaderElection;
 use balsa_controller_runtime::health::HealthConfig;
+use balsa_controller_runtime::reconcile::world::settings::Settings;
 use balsa_controller_runtime::target::Deletion;
-use balsa_controller_runtime::world::settings::Settings;
-use balsa_controller_testing::cluster::Cluster;
+use balsa_controller_testing::fake::Cluster;
 use balsa_controller_testing::server::Server;
 use balsa_scheduler::SchedulerConfig;
 use serde_json::{Value, json};
@@ -74,7 +74,7 @@ async fn start(server: &Server, shutdown: &CancellationToken) -> [tokio::task::J
         cluster_name: "test".to_owned(),
         uses_service_accounts: false,
         settings: Settings::default(),
-        controllers: run::all(),
+        controllers: manager::all(),
         health: HealthConfig::Off,
         leader_election: election("controllers"),
     };
@@ -85,7 +85,7 @@ async fn start(server: &Server, shutdown: &CancellationToken) -> [tokio::task::J
         leader_election: election("scheduler"),
     };
     let (ready, controllers_ready) = oneshot::channel();
-    let controllers = tokio::spawn(run::run_with(client.clone(), controllers, ready, shutdown.clone()));
+    let controllers = tokio::spawn(manager::run_with(client.clone(), controllers, ready, shutdown.clone()));
     let (ready, scheduler_ready) = oneshot::channel();
     let scheduler = tokio::spawn(balsa_scheduler::run_with(client, scheduler, ready, shutdown.clone()));
     controllers_ready.await.expect("the controllers become ready");

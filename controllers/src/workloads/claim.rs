@@ -9,10 +9,10 @@ use balsa_client::{ObjectKey, Resource};
 use balsa_controller_runtime::object::{
     controller_of, controller_reference, has_finalizer, is_deleting, key_of, namespace_of, uid_of,
 };
-use balsa_controller_runtime::questions::StillAlive;
+use balsa_controller_runtime::reconcile::questions::StillAlive;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{Delta, OWNER, Table, orphans_of, owned_by};
 use balsa_controller_runtime::target::Target;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{Delta, OWNER, Table, orphans_of, owned_by};
 use balsa_machinery::labels::matches;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde_json::json;

@@ -2,8 +2,8 @@
 
 use balsa_client::Resource;
 use balsa_controller_runtime::object::{controller_reference, name_of, reference_to};
+use balsa_controller_runtime::reconcile::world::action::{Action, Announce};
 use balsa_controller_runtime::target::{Deletion, Target};
-use balsa_controller_runtime::world::action::{Action, Announce};
 use k8s_openapi::api::core::v1::{Pod, PodTemplateSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 

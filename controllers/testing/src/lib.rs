@@ -2,8 +2,11 @@
 
 #![allow(clippy::unwrap_used, reason = "only tests use this crate")]
 
-pub mod cluster;
+#[doc(hidden)]
+pub mod fake;
 mod merge;
 mod outside;
 pub mod pki;
 pub mod server;
+
+pub use fake as cluster;

@@ -7,8 +7,8 @@ use balsa_client::{
     DeleteOptions, Discovery, Error, Listed, ObjectKey, PartialObject, ResourceType, SubresourceRef,
 };
 use balsa_controller_runtime::object::key_of;
+use balsa_controller_runtime::reconcile::world::ask::{Answer, Outside, Question};
 use balsa_controller_runtime::target::Deletion;
-use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
 use balsa_machinery::Selector;
 use futures::FutureExt;
 use k8s_openapi::api::authorization::v1::SubjectAccessReviewSpec;
@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, from_value, json};
 
-use crate::cluster::{CLUSTER_SCOPED, Cluster, id_of, plural_of};
+use crate::fake::{CLUSTER_SCOPED, Cluster, id_of, plural_of};
 
 pub struct FakeOutside<'a>(pub Mutex<&'a mut Cluster>);
 

@@ -8,10 +8,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use async_trait::async_trait;
 use balsa_client::transport::{Transport, WatchStream};
 use balsa_client::{Client, Error, ObjectKey};
-use balsa_controller_runtime::act::Actor;
+use balsa_controller_runtime::reconcile::act::Actor;
+use balsa_controller_runtime::reconcile::world::World;
 use balsa_controller_runtime::recorder::Recorder;
 use balsa_controller_runtime::target::Deletion;
-use balsa_controller_runtime::world::World;
 use balsa_wire::resources::watch_event::Type;
 use balsa_wire::resources::watch_request::Request;
 use balsa_wire::resources::watch_response::Response;
@@ -27,7 +27,7 @@ use serde_json::{Value, json};
 use tokio::sync::{RwLock, RwLockWriteGuard, mpsc, watch};
 use tokio_stream::wrappers::UnboundedReceiverStream;
 
-use crate::cluster::{Cluster, Id, Snapshot, plural_of};
+use crate::fake::{Cluster, Id, Snapshot, plural_of};
 use crate::outside::{not_found, resource};
 
 #[derive(Clone, Default)]

@@ -6,15 +6,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use balsa_client::Client;
-use balsa_controller_runtime::act::Actor;
-use balsa_controller_runtime::driver::Driver;
 use balsa_controller_runtime::local_provider::Local;
+use balsa_controller_runtime::reconcile::act::Actor;
+use balsa_controller_runtime::reconcile::driver::Driver;
+use balsa_controller_runtime::reconcile::world::provider::Cloud;
+use balsa_controller_runtime::reconcile::world::settings::Settings;
+use balsa_controller_runtime::reconcile::world::{Change, Source, World};
 use balsa_controller_runtime::recorder::Recorder;
-use balsa_controller_runtime::world::provider::Cloud;
-use balsa_controller_runtime::world::settings::Settings;
-use balsa_controller_runtime::world::{Change, Source, World};
 use balsa_controllers::limits::CHANGES_QUEUED;
-use balsa_controllers::{catalog, run};
+use balsa_controllers::{manager, registry};
 use tokio::sync::mpsc;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -94,7 +94,7 @@ impl Process {
         let recorder = Recorder::start(client("events"), "simulator", stopped);
         let (mut controllers, mut inboxes) = (Vec::new(), Vec::new());
         for name in CONTROLLERS {
-            let entry = catalog::find(name).expect("a controller of the catalog");
+            let entry = registry::find(name).expect("a controller of the registry");
             let controller =
                 cluster.lock().sabotage.map_or(entry.controller, |bug| bug.plant(entry.controller));
             let driver = Arc::new(Driver::new(world.clone(), vec![controller]));
@@ -107,7 +107,7 @@ impl Process {
         let (feeds, changes) = mpsc::channel(CHANGES_QUEUED);
         tokio::spawn(distribute(changes, inboxes));
         let running = CancellationToken::new();
-        run::feed(&client("feeds"), &world, &sources(), feeds, &running).await;
+        manager::feed(&client("feeds"), &world, &sources(), feeds, &running).await;
         Self { controllers, leading: None, _running: running.drop_guard() }
     }
 
@@ -135,7 +135,7 @@ async fn distribute(
 }
 
 fn sources() -> Vec<Source> {
-    CONTROLLERS.iter().flat_map(|name| catalog::sources(name)).copied().collect()
+    CONTROLLERS.iter().flat_map(|name| registry::sources(name)).copied().collect()
 }
 
 fn settings() -> Settings {

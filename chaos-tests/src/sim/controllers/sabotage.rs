@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::World;
+use balsa_controller_runtime::reconcile::world::action::Action;
 use balsa_controller_runtime::target::Deletion;
-use balsa_controller_runtime::world::World;
-use balsa_controller_runtime::world::action::Action;
 use clap::ValueEnum;
 use jiff::Timestamp;
 use serde_json::json;

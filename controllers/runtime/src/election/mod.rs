@@ -10,8 +10,8 @@ use tracing::info;
 pub use self::flags::ElectionArgs;
 use crate::limits::LEAD_AGAIN_WAIT;
 use crate::metrics;
+use crate::reconcile::world::action::{Note, Severity};
 use crate::recorder::Recorder;
-use crate::world::action::{Note, Severity};
 
 /// Which lease to hold, and as whom.
 #[derive(Clone, Debug)]

@@ -21,7 +21,7 @@ use super::trust::Trust;
 use crate::error::Error;
 use crate::flags::client_config;
 use crate::limits::REVIEWS_CACHED;
-use crate::world::ask::Outside;
+use crate::reconcile::world::ask::Outside;
 
 const PUBLISHED: &str = "extension-apiserver-authentication";
 

@@ -7,12 +7,12 @@ use k8s_openapi::api::core::v1::{LoadBalancerIngress, Service};
 
 use super::{AddressRange, claim};
 use crate::node;
-use crate::questions::StillAlive;
+use crate::reconcile::questions::StillAlive;
+use crate::reconcile::world::World;
+use crate::reconcile::world::action::Action;
+use crate::reconcile::world::provider::{Balancer, withdraw};
 use crate::service::ingress;
 use crate::target::Target;
-use crate::world::World;
-use crate::world::action::Action;
-use crate::world::provider::{Balancer, withdraw};
 
 pub fn ensure(ranges: &[AddressRange], world: &World, service: &Service) -> Balancer {
     let requested = match requested_address(service) {

@@ -17,11 +17,11 @@ use k8s_openapi::api::networking::v1::IPAddress;
 use serde_json::json;
 
 use crate::object::{annotation, is_deleting, key_of, name_of, revision_of, uid_of};
-use crate::questions::IfGone;
+use crate::reconcile::questions::IfGone;
+use crate::reconcile::world::action::Action;
+use crate::reconcile::world::{SERVICE, World};
 use crate::service::{MANAGED_BY, MANAGER, ingress};
 use crate::target::Target;
-use crate::world::action::Action;
-use crate::world::{SERVICE, World};
 
 const SERVICE_UID: &str = "balsa.local/service-uid";
 const SERVICE_VERSION: &str = "balsa.local/service-resource-version";

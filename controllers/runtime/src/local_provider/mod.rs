@@ -17,11 +17,11 @@ use k8s_openapi::api::core::v1::{Node, NodeAddress, Service};
 pub use self::range::AddressRange;
 use crate::node::{is_out_of_service, provided_ips};
 use crate::object::{key_of, name_of};
+use crate::reconcile::world::action::Action;
+use crate::reconcile::world::ask::Outside;
+use crate::reconcile::world::provider::{Balancer, Cloud, Instance, Power, Provider, Refusals, Route};
+use crate::reconcile::world::{Change, World};
 use crate::service::{condition, ingress, service_of};
-use crate::world::action::Action;
-use crate::world::ask::Outside;
-use crate::world::provider::{Balancer, Cloud, Instance, Power, Provider, Refusals, Route};
-use crate::world::{Change, World};
 
 /// The `loadBalancerClass` that names this provider. Services without a class get it too.
 const CLASS: &str = "balsa.local/arp";

@@ -3,7 +3,7 @@
 use balsa_client::{DeleteOptions, Error, ObjectKey, ObjectRef, Patch, Resource};
 use balsa_controller_runtime::object::{api_time, has_finalizer, is_deleting, revision_of, uid_of};
 use balsa_controller_runtime::pod::node_name;
-use balsa_controller_runtime::world::action::Severity;
+use balsa_controller_runtime::reconcile::world::action::Severity;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::resource::v1::{AllocationResult, ResourceClaim};

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::questions::OwnerExists;
+use balsa_controller_runtime::reconcile::questions::OwnerExists;
+use balsa_controller_runtime::reconcile::world::action::{Action, Note, Severity};
+use balsa_controller_runtime::reconcile::world::graph::{FOREGROUND_FINALIZER, ORPHAN_FINALIZER, Vertex};
+use balsa_controller_runtime::reconcile::world::{OwnerFinding, World};
 use balsa_controller_runtime::target::{Deletion, OwnerId};
-use balsa_controller_runtime::world::action::{Action, Note, Severity};
-use balsa_controller_runtime::world::graph::{FOREGROUND_FINALIZER, ORPHAN_FINALIZER, Vertex};
-use balsa_controller_runtime::world::{OwnerFinding, World};
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use balsa_controller_runtime::object::api_time;
-use balsa_controller_runtime::world::NamespaceContent;
+use balsa_controller_runtime::reconcile::world::NamespaceContent;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Namespace, NamespaceCondition, NamespaceStatus};
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::object::{is_deleting, name_of, time_until, uid_of};
-use balsa_controller_runtime::world::World;
-use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::reconcile::world::World;
+use balsa_controller_runtime::reconcile::world::action::Action;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Namespace, NamespaceStatus};
 

@@ -7,11 +7,11 @@ mod node_exists;
 mod plan;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::node::is_out_of_service;
 use balsa_controller_runtime::object::{is_deleting, key_of, name_of};
 use balsa_controller_runtime::pod::{is_terminated, node_name};
-use balsa_controller_runtime::world::{Change, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::{Change, World};
 
 pub use plan::plan;
 

@@ -4,11 +4,11 @@ use std::fmt;
 
 use async_trait::async_trait;
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::reconcile::world::World;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::ask::{Answer, Outside, Question};
+use balsa_controller_runtime::reconcile::world::findings::Existence;
 use balsa_controller_runtime::target::{Target, address};
-use balsa_controller_runtime::world::World;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
-use balsa_controller_runtime::world::findings::Existence;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Node;
 

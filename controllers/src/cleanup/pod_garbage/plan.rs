@@ -6,10 +6,10 @@ use balsa_client::ObjectKey;
 use balsa_controller_runtime::node::{is_out_of_service, is_ready};
 use balsa_controller_runtime::object::{created_at, is_deleting, name_of, plus_seconds, time_until};
 use balsa_controller_runtime::pod::{disrupted, is_terminated};
-use balsa_controller_runtime::questions::IfGone;
+use balsa_controller_runtime::reconcile::questions::IfGone;
+use balsa_controller_runtime::reconcile::world::action::{Action, patch_conditions};
+use balsa_controller_runtime::reconcile::world::{ENDED, NODE, World};
 use balsa_controller_runtime::target::{Deletion, Target};
-use balsa_controller_runtime::world::action::{Action, patch_conditions};
-use balsa_controller_runtime::world::{ENDED, NODE, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, Pod};
 

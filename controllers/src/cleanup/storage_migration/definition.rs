@@ -4,9 +4,9 @@
 
 use balsa_client::{Error, ObjectKey};
 use balsa_controller_runtime::object::name_of;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::ask::Outside;
 use balsa_controller_runtime::target::{Target, address};
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::ask::Outside;
 use jiff::Timestamp;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use serde_json::{Value, json};

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use balsa_client::{Error, ObjectKey, PartialObject, ResourceType};
 use balsa_controller_runtime::object::{key_of, revision_of, uid_of};
-use balsa_controller_runtime::world::ask::Outside;
-use balsa_controller_runtime::world::{Progress, World};
+use balsa_controller_runtime::reconcile::world::ask::Outside;
+use balsa_controller_runtime::reconcile::world::{Progress, World};
 use futures::future::join_all;
 use serde_json::json;
 

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use balsa_client::{Error, ResourceType};
 use balsa_controller_runtime::object::{created_at, name_of, plus_seconds, revision_of};
-use balsa_controller_runtime::world::World;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
+use balsa_controller_runtime::reconcile::world::World;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::ask::{Answer, Outside, Question};
 use jiff::Timestamp;
 
 use super::definition::Definition;

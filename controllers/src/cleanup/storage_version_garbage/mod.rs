@@ -1,12 +1,12 @@
 //! storageversion-garbage-collector: removes an API server from every StorageVersion when its identity lease is gone (KEP-2339).
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::object::{api_time, is_deleting, namespace_of};
-use balsa_controller_runtime::questions::IfGone;
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::questions::IfGone;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{Change, World};
 use balsa_controller_runtime::target::Target;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
 use k8s_openapi::api::apiserverinternal::v1alpha1::{StorageVersion, StorageVersionCondition};
 use k8s_openapi::api::coordination::v1::Lease;

@@ -2,8 +2,8 @@
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::object::{is_deleting, time_until};
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{Change, World};
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{Change, World};
 use jiff::Timestamp;
 
 use super::{expiry, is_token};

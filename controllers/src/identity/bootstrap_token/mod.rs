@@ -6,9 +6,9 @@
 mod cleaner;
 mod signer;
 
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::names::BOOTSTRAP_TOKEN_TYPE as SECRET_TYPE;
 use balsa_controller_runtime::object::namespace_of;
+use balsa_controller_runtime::reconcile::driver::Controller;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 

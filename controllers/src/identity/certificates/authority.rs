@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use balsa_controller_runtime::world::settings::Files;
+use balsa_controller_runtime::reconcile::world::settings::Files;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use jiff::Timestamp;
 use rcgen::{KeyPair, SigningKey};

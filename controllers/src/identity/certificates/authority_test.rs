@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use balsa_controller_runtime::world::settings::Files;
+use balsa_controller_runtime::reconcile::world::settings::Files;
 use balsa_controller_testing::pki::TestCa;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, KeyPair};
 use x509_parser::prelude::{parse_x509_certificate, parse_x509_pem};

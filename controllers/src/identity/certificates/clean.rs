@@ -2,8 +2,8 @@
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::object::{created_at, is_deleting, plus_seconds, time_until};
-use balsa_controller_runtime::world::World;
-use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::reconcile::world::World;
+use balsa_controller_runtime::reconcile::world::action::Action;
 use jiff::Timestamp;
 
 use super::{condition, is_open};

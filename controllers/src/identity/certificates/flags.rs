@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use balsa_controller_runtime::error::Error;
 use balsa_controller_runtime::flags::period;
-use balsa_controller_runtime::world::settings::{Files, Signing};
+use balsa_controller_runtime::reconcile::world::settings::{Files, Signing};
 
 use super::authority::Authority;
 use super::{APISERVER_CLIENT, KUBELET_CLIENT, KUBELET_SERVING, LEGACY_UNKNOWN};

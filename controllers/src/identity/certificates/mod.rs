@@ -15,9 +15,9 @@ mod request;
 mod sign;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::object::api_time;
-use balsa_controller_runtime::world::{Change, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::{Change, World};
 use jiff::Timestamp;
 use k8s_openapi::api::certificates::v1::{
     CertificateSigningRequest as Csr, CertificateSigningRequestCondition as Condition,

@@ -6,10 +6,10 @@ use std::time::Duration;
 use async_trait::async_trait;
 use balsa_client::{Error, ObjectKey};
 use balsa_controller_runtime::object::name_of;
-use balsa_controller_runtime::world::World;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
-use balsa_controller_runtime::world::settings::Files;
+use balsa_controller_runtime::reconcile::world::World;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::ask::{Answer, Outside, Question};
+use balsa_controller_runtime::reconcile::world::settings::Files;
 use jiff::Timestamp;
 use k8s_openapi::ByteString;
 

@@ -7,15 +7,15 @@
 mod references;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::names::{
     LEGACY_TOKEN_CONFIG_MAP as TRACKING, SERVICE_ACCOUNT_TOKEN_TYPE as SECRET_TYPE,
 };
 use balsa_controller_runtime::object::{
     annotation, created_at, is_deleting, label, name_of, namespace_of, time_until, uid_of,
 };
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{Change, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{Change, World};
 use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::Offset;

@@ -1,10 +1,10 @@
 //! podcertificaterequest-cleaner: deletes each request after 15 minutes. A kubelet that still waits then asks again (KEP-4317).
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::object::{created_at, is_deleting, plus_seconds, time_until};
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{Change, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{Change, World};
 use jiff::Timestamp;
 
 pub const CONTROLLER: Controller =

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::object::is_deleting;
-use balsa_controller_runtime::world::World;
-use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::reconcile::world::World;
+use balsa_controller_runtime::reconcile::world::action::Action;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ConfigMap;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;

@@ -5,10 +5,10 @@
 mod plan;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::names::SERVICE_ACCOUNT_TOKEN_TYPE as SECRET_TYPE;
 use balsa_controller_runtime::object::{annotation, name_of, namespace_of};
-use balsa_controller_runtime::world::{Change, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::{Change, World};
 use k8s_openapi::api::core::v1::Secret;
 
 pub const CONTROLLER: Controller =

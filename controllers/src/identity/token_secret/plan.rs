@@ -2,11 +2,11 @@
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::object::{annotate, annotation, is_deleting, name_of, namespace_of, uid_of};
-use balsa_controller_runtime::questions::IfGone;
+use balsa_controller_runtime::reconcile::questions::IfGone;
+use balsa_controller_runtime::reconcile::world::World;
+use balsa_controller_runtime::reconcile::world::action::Action;
 use balsa_controller_runtime::target::Target;
 use balsa_controller_runtime::token_key::TokenKey;
-use balsa_controller_runtime::world::World;
-use balsa_controller_runtime::world::action::Action;
 use jiff::Timestamp;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::{Secret, ServiceAccount};

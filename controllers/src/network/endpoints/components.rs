@@ -2,7 +2,7 @@
 
 use balsa_client::ObjectKey;
 pub use balsa_controller_runtime::names::COMPONENTS_MANAGER;
-use balsa_controller_runtime::world::{SERVICE, World};
+use balsa_controller_runtime::reconcile::world::{SERVICE, World};
 use k8s_openapi::api::core::v1::{EndpointAddress, EndpointPort, EndpointSubset};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 

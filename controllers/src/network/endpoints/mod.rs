@@ -5,8 +5,8 @@ mod components;
 mod plan;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::world::{Change, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::{Change, World};
 
 use super::endpoint_ports::services_of;
 use super::endpointslice::service_key;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use balsa_controller_runtime::object::{is_deleting, reference_to};
 use balsa_controller_runtime::pod::{is_ready, node_name};
-use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::reconcile::world::World;
 use k8s_openapi::api::core::v1::{Pod, Service};
 use k8s_openapi::api::discovery::v1::{
     Endpoint, EndpointConditions, EndpointHints, EndpointPort, ForNode, ForZone,

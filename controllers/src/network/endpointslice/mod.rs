@@ -9,9 +9,9 @@ mod reconcile;
 mod topology;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::object::{label, namespace_of};
-use balsa_controller_runtime::world::{Change, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::{Change, World};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 
 use super::endpoint_ports::services_of;

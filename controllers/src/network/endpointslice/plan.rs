@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::object::{is_deleting, label, name_of};
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{SERVICE, World};
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{SERVICE, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;

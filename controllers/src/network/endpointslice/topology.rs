@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::object::{annotation, key_of, label};
-use balsa_controller_runtime::world::action::{Action, Severity};
-use balsa_controller_runtime::world::{Delta, World};
+use balsa_controller_runtime::reconcile::world::action::{Action, Severity};
+use balsa_controller_runtime::reconcile::world::{Delta, World};
 use balsa_machinery::Quantity;
 use k8s_openapi::api::core::v1::{Node, Service};
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointHints, EndpointSlice, ForZone};

@@ -7,8 +7,8 @@ mod desired;
 mod plan;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::world::{Change, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::{Change, World};
 
 pub use plan::plan;
 

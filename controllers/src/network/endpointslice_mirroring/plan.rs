@@ -7,10 +7,10 @@ use balsa_client::ObjectKey;
 use balsa_controller_runtime::object::{
     annotation, controller_reference, is_deleting, label, name_of, uid_of,
 };
-use balsa_controller_runtime::questions::IfGone;
+use balsa_controller_runtime::reconcile::questions::IfGone;
+use balsa_controller_runtime::reconcile::world::action::{Action, Severity};
+use balsa_controller_runtime::reconcile::world::{SERVICE, World};
 use balsa_controller_runtime::target::Target;
-use balsa_controller_runtime::world::action::{Action, Severity};
-use balsa_controller_runtime::world::{SERVICE, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Endpoints, Service};
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointSlice};

@@ -3,9 +3,9 @@
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::limits::CACHE_CATCH_UP;
 use balsa_controller_runtime::object::{annotation, is_deleting, name_of, revision_of};
-use balsa_controller_runtime::world::World;
-use balsa_controller_runtime::world::action::{Action, Severity};
-use balsa_controller_runtime::world::settings::Settings;
+use balsa_controller_runtime::reconcile::world::World;
+use balsa_controller_runtime::reconcile::world::action::{Action, Severity};
+use balsa_controller_runtime::reconcile::world::settings::Settings;
 use ipnet::IpNet;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Node;

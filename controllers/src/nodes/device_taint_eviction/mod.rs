@@ -9,10 +9,10 @@ mod taints;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::device::pool_of_slice;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::object::key_of;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{Change, POOL, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{Change, POOL, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::resource::v1::ResourceClaim;

@@ -3,8 +3,8 @@
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::object::time_until;
 use balsa_controller_runtime::pod::{DISRUPTION_TARGET, condition, disrupted, is_active, node_name};
-use balsa_controller_runtime::world::World;
-use balsa_controller_runtime::world::action::{Action, Severity, patch_conditions};
+use balsa_controller_runtime::reconcile::world::World;
+use balsa_controller_runtime::reconcile::world::action::{Action, Severity, patch_conditions};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 

@@ -6,7 +6,7 @@ use balsa_base::flags::kubernetes::Gate;
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::device::{allocated, consumers, pool_of_device, selects, tolerates};
 use balsa_controller_runtime::object::{created_at, namespace_of, plus_seconds, uid_of};
-use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::reconcile::world::World;
 use balsa_machinery::taint::NO_EXECUTE;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;

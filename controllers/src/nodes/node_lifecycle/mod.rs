@@ -11,10 +11,10 @@ mod turn;
 mod zones;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::object::{key_of, name_of, uid_of};
 use balsa_controller_runtime::pod::{is_ready, node_name};
-use balsa_controller_runtime::world::{Change, Delta, UNREADY, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::{Change, Delta, UNREADY, World};
 use k8s_openapi::api::core::v1::Node;
 
 pub use plan::plan;

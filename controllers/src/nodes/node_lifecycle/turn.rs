@@ -4,9 +4,9 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
-use balsa_controller_runtime::world::{UNREADY, World};
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::ask::{Answer, Outside, Question};
+use balsa_controller_runtime::reconcile::world::{UNREADY, World};
 use jiff::Timestamp;
 
 use super::taints::driven_off_at;

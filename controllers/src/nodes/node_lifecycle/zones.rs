@@ -15,8 +15,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use balsa_controller_runtime::object::{label, time_until, uid_of};
-use balsa_controller_runtime::world::settings::Settings;
-use balsa_controller_runtime::world::{Delta, Disruption, World};
+use balsa_controller_runtime::reconcile::world::settings::Settings;
+use balsa_controller_runtime::reconcile::world::{Delta, Disruption, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Node;
 

@@ -3,11 +3,11 @@
 use std::ops::RangeInclusive;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::object::annotation;
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{Change, World};
 use balsa_controller_runtime::target::Target;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
 use serde_json::json;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use balsa_controller_runtime::device::{allocated, pool_of_device, pool_of_slice};
-use balsa_controller_runtime::world::{POOL, World};
+use balsa_controller_runtime::reconcile::world::{POOL, World};
 use k8s_openapi::api::resource::v1alpha3::{PoolStatus, ResourcePoolStatusRequestSpec};
 
 use crate::nodes::current_slices;

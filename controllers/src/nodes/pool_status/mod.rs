@@ -3,10 +3,10 @@
 mod count;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::object::{created_at, is_deleting, plus_seconds, time_until};
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{Change, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{Change, World};
 use jiff::Timestamp;
 use k8s_openapi::api::resource::v1alpha3::{ResourcePoolStatusRequest, ResourcePoolStatusRequestStatus};
 

@@ -6,10 +6,10 @@ use balsa_controller_runtime::object::{
     annotation, controller_key, has_finalizer, is_controlled_by, is_deleting, namespace_of, uid_of,
 };
 use balsa_controller_runtime::pod::{is_terminated, node_name};
-use balsa_controller_runtime::questions::IfGone;
+use balsa_controller_runtime::reconcile::questions::IfGone;
+use balsa_controller_runtime::reconcile::world::World;
+use balsa_controller_runtime::reconcile::world::action::Action;
 use balsa_controller_runtime::target::Target;
-use balsa_controller_runtime::world::World;
-use balsa_controller_runtime::world::action::Action;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::resource::v1::ResourceClaim;
 

@@ -6,10 +6,10 @@ mod claim;
 mod pod;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::object::{controller_key, name_of, namespace_of, uid_of};
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{CONSUMER, Change, DEVICE_CLAIM, OWNER, World, owned_by};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{CONSUMER, Change, DEVICE_CLAIM, OWNER, World, owned_by};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodResourceClaim};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;

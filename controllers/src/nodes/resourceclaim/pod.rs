@@ -5,9 +5,9 @@ use balsa_controller_runtime::object::{
     annotate, annotation, controller_reference, is_deleting, name_of, namespace_of, uid_of,
 };
 use balsa_controller_runtime::pod::{is_active, node_name};
+use balsa_controller_runtime::reconcile::world::action::{Action, Severity};
+use balsa_controller_runtime::reconcile::world::{OWNER, World, owned_by};
 use balsa_controller_runtime::target::Target;
-use balsa_controller_runtime::world::action::{Action, Severity};
-use balsa_controller_runtime::world::{OWNER, World, owned_by};
 use k8s_openapi::api::core::v1::{Pod, PodResourceClaim, PodResourceClaimStatus};
 use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceClaimConsumerReference};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;

@@ -3,10 +3,10 @@
 mod plan;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::object::{key_of, name_of};
 use balsa_controller_runtime::pod::node_name;
-use balsa_controller_runtime::world::{Change, Delta, NODE, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::{Change, Delta, NODE, World};
 use balsa_machinery::taint::NO_EXECUTE;
 use k8s_openapi::api::core::v1::Node;
 

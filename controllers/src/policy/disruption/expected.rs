@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::object::{controller_key, controller_of, name_of, namespace_of, uid_of};
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{ScaleFinding, World};
 use balsa_controller_runtime::target::OwnerId;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{ScaleFinding, World};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet, StatefulSet};
 use k8s_openapi::api::core::v1::Pod;

@@ -17,9 +17,9 @@ mod spared;
 mod status;
 
 use balsa_client::{ObjectKey, Resource};
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::object::{controller_of, key_of, namespace_of};
-use balsa_controller_runtime::world::{Change, Delta, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::{Change, Delta, World};
 use balsa_machinery::labels::matches;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;

@@ -1,8 +1,8 @@
 //! Plans one budget.
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::world::World;
-use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::reconcile::world::World;
+use balsa_controller_runtime::reconcile::world::action::Action;
 use jiff::Timestamp;
 
 use super::expected::{Unknown, expected};

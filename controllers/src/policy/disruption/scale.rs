@@ -4,10 +4,10 @@ use std::fmt;
 
 use async_trait::async_trait;
 use balsa_client::{Error, ResourceType, SubresourceRef};
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::ask::{Answer, Outside, Question};
+use balsa_controller_runtime::reconcile::world::{ScaleFinding, World};
 use balsa_controller_runtime::target::OwnerId;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
-use balsa_controller_runtime::world::{ScaleFinding, World};
 use jiff::Timestamp;
 
 pub struct ScaleOf(pub OwnerId);

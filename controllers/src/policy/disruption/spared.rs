@@ -6,8 +6,8 @@ use balsa_controller_runtime::object::{
     api_time, is_deleting, name_of, namespace_of, plus_seconds, time_until,
 };
 use balsa_controller_runtime::pod::{DISRUPTION_TARGET, condition, is_terminated};
-use balsa_controller_runtime::world::World;
-use balsa_controller_runtime::world::action::{Action, patch_conditions};
+use balsa_controller_runtime::reconcile::world::World;
+use balsa_controller_runtime::reconcile::world::action::{Action, patch_conditions};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodCondition};
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use balsa_controller_runtime::object::{api_time, is_deleting, key_of, name_of, plus_seconds, time_until};
 use balsa_controller_runtime::pod::is_ready;
-use balsa_controller_runtime::world::action::{Action, Severity};
+use balsa_controller_runtime::reconcile::world::action::{Action, Severity};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetStatus};

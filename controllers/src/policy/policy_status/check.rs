@@ -8,9 +8,9 @@ use async_trait::async_trait;
 use balsa_cel::{CompileError, Environment, Program, Shape, Type, Variable, admission};
 use balsa_client::ResourceType;
 use balsa_controller_runtime::object::name_of;
-use balsa_controller_runtime::world::World;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
+use balsa_controller_runtime::reconcile::world::World;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::ask::{Answer, Outside, Question};
 use jiff::Timestamp;
 use k8s_openapi::api::admissionregistration::v1::{
     ExpressionWarning, TypeChecking, ValidatingAdmissionPolicy, ValidatingAdmissionPolicySpec as Spec,

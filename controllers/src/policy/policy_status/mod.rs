@@ -6,9 +6,9 @@ mod check;
 mod schema;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{Change, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{Change, World};
 use jiff::Timestamp;
 
 pub const CONTROLLER: Controller =

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use balsa_cel::Shape;
 use balsa_client::Error;
-use balsa_controller_runtime::world::ask::Outside;
+use balsa_controller_runtime::reconcile::world::ask::Outside;
 use serde_json::{Value, json};
 
 use crate::limits::{SCHEMA_DEPTH, SCHEMA_NODES};

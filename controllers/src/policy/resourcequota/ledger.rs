@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use balsa_controller_runtime::object::{name_of, namespace_of, plus_seconds, uid_of};
-use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::reconcile::world::World;
 use balsa_machinery::quota::{Amounts, GroupResource, add, amount_of, measure};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, ResourceQuota};

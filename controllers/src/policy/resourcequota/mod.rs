@@ -10,10 +10,10 @@ mod ledger;
 mod plan;
 
 use balsa_client::{ObjectKey, Resource};
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::object::{is_deleting, key_of, namespace_of};
 use balsa_controller_runtime::pod::is_terminated;
-use balsa_controller_runtime::world::{Change, Delta, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::{Change, Delta, World};
 use k8s_openapi::api::core::v1::{Pod, ResourceQuota, ResourceRequirements};
 use k8s_openapi::api::resource::v1::DeviceClass;
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use balsa_client::{ObjectKey, Resource};
 use balsa_controller_runtime::object::time_until;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{Tabled, World};
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{Tabled, World};
 use balsa_machinery::Quantity as Amount;
 use balsa_machinery::json::{entries, items};
 use balsa_machinery::quota::{

@@ -10,12 +10,12 @@ mod csi;
 mod plan;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::node::is_ready;
 use balsa_controller_runtime::object::name_of;
 use balsa_controller_runtime::pod::{names_of_claims, node_name};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::{CLAIM, Change, Delta, VOLUME, World};
 use balsa_controller_runtime::volume::reservation;
-use balsa_controller_runtime::world::{CLAIM, Change, Delta, VOLUME, World};
 use k8s_openapi::api::core::v1::Node;
 
 /// With one worker, a plan sees every attachment that earlier plans made, so an exclusive volume gets only one.

@@ -9,11 +9,11 @@ use balsa_controller_runtime::object::{
     annotation, is_deleting, name_of, namespace_of, plus_seconds, time_until,
 };
 use balsa_controller_runtime::pod::{is_terminated, names_of_claims};
-use balsa_controller_runtime::questions::IfGone;
+use balsa_controller_runtime::reconcile::questions::IfGone;
+use balsa_controller_runtime::reconcile::world::action::{Action, Severity};
+use balsa_controller_runtime::reconcile::world::{NODE, VOLUME, World};
 use balsa_controller_runtime::target::Target;
 use balsa_controller_runtime::volume::reservation;
-use balsa_controller_runtime::world::action::{Action, Severity};
-use balsa_controller_runtime::world::{NODE, VOLUME, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{AttachedVolume, Node, Pod};
 use k8s_openapi::api::storage::v1::VolumeAttachment;

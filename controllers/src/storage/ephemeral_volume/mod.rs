@@ -1,12 +1,12 @@
 //! ephemeral-volume: creates the claim `<pod>-<volume>` for each generic ephemeral volume. The pod owns it (KEP-1698).
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::object::{
     controller_reference, is_controlled_by, is_deleting, key_of, meta_of, uid_of,
 };
-use balsa_controller_runtime::world::action::{Action, Severity};
-use balsa_controller_runtime::world::{CLAIM, Change, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::action::{Action, Severity};
+use balsa_controller_runtime::reconcile::world::{CLAIM, Change, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, PersistentVolumeClaimTemplate, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;

@@ -3,9 +3,9 @@
 use aws_lc_rs::digest::{SHA256, digest};
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::object::{annotate, meta_of, name_of};
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{NODE, World};
 use balsa_controller_runtime::volume::{CAPACITY_NAMESPACE, ON_NODE};
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{NODE, World};
 use balsa_machinery::Quantity as Amount;
 use k8s_openapi::api::storage::v1::CSIStorageCapacity;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;

@@ -9,12 +9,12 @@ mod provision;
 mod reclaim;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 pub use balsa_controller_runtime::names::LOCAL_PROVISIONER as PROVISIONER;
 use balsa_controller_runtime::object::annotation;
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{Change, Delta, World};
 use balsa_controller_runtime::volume::ON_NODE;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{Change, Delta, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Node;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;

@@ -1,8 +1,8 @@
 //! The folder that a node offers for volumes, and how much of it is not promised yet.
 
 use balsa_controller_runtime::object::{annotation, label, name_of};
+use balsa_controller_runtime::reconcile::world::{NODE, World};
 use balsa_controller_runtime::volume::capacity_bytes;
-use balsa_controller_runtime::world::{NODE, World};
 use k8s_openapi::api::core::v1::Node;
 use serde_json::Value;
 

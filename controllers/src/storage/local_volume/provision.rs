@@ -2,10 +2,10 @@
 
 use balsa_client::shared_codecs::from_value;
 use balsa_controller_runtime::object::{annotation, is_deleting, reference_to, uid_of};
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::action::Severity::Warning;
+use balsa_controller_runtime::reconcile::world::{VOLUME, World};
 use balsa_controller_runtime::volume::{ON_NODE, requested_bytes};
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::action::Severity::Warning;
-use balsa_controller_runtime::world::{VOLUME, World};
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::api::storage::v1::StorageClass;
 use serde_json::json;

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::object::{annotation, has_finalizer, is_deleting, name_of, uid_of};
-use balsa_controller_runtime::questions::IfGone;
+use balsa_controller_runtime::reconcile::questions::IfGone;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::action::Severity::Warning;
+use balsa_controller_runtime::reconcile::world::{NODE, World};
 use balsa_controller_runtime::target::Target;
 use balsa_controller_runtime::volume::{reservation, volume_name};
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::action::Severity::Warning;
-use balsa_controller_runtime::world::{NODE, World};
 use k8s_openapi::api::core::v1::{Node, PersistentVolume};
 use serde_json::{Map, Value, json};
 

@@ -6,8 +6,8 @@ use balsa_client::ObjectKey;
 use balsa_controller_runtime::metrics::Labels;
 use balsa_controller_runtime::object::key_of;
 use balsa_controller_runtime::pod::is_terminated;
-use balsa_controller_runtime::world::World;
-use balsa_controller_runtime::world::action::{Action, Severity};
+use balsa_controller_runtime::reconcile::world::World;
+use balsa_controller_runtime::reconcile::world::action::{Action, Severity};
 use k8s_openapi::api::core::v1::Pod;
 
 use super::disk;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use balsa_controller_runtime::reconcile::world::{CLAIM, DISK, World};
 use balsa_controller_runtime::volume::reservation;
-use balsa_controller_runtime::world::{CLAIM, DISK, World};
 use k8s_openapi::api::core::v1::{PersistentVolume, Pod};
 
 pub fn driver_of(volume: &PersistentVolume) -> Option<&str> {

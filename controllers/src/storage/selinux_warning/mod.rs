@@ -11,13 +11,13 @@ use std::sync::Arc;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::disk::of_volume;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::metrics::{self, Labels};
 use balsa_controller_runtime::object::{key_of, name_of};
 use balsa_controller_runtime::pod::is_terminated;
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::action::{Action, Severity};
+use balsa_controller_runtime::reconcile::world::{Change, World};
 use balsa_controller_runtime::volume::volume_name;
-use balsa_controller_runtime::world::action::{Action, Severity};
-use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{PersistentVolume, Pod};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use balsa_controller_runtime::disk::{of_inline_volume, of_volume};
 use balsa_controller_runtime::object::{name_of, namespace_of};
-use balsa_controller_runtime::world::World;
+use balsa_controller_runtime::reconcile::world::World;
 use k8s_openapi::api::core::v1::{Pod, PodSpec, Volume};
 
 use super::disk;

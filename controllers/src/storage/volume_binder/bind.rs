@@ -1,8 +1,8 @@
 //! The four writes of a binding: the volume's spec and status, then the claim's spec and status.
 
 use balsa_controller_runtime::object::{annotate, annotation, reference_to};
+use balsa_controller_runtime::reconcile::world::action::Action;
 use balsa_controller_runtime::volume::{reservation, volume_name};
-use balsa_controller_runtime::world::action::Action;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 

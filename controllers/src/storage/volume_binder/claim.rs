@@ -4,12 +4,12 @@ use std::cmp::Reverse;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::object::{annotate, annotation, created_at, is_deleting};
-use balsa_controller_runtime::questions::{IfGone, IfUnchanged};
+use balsa_controller_runtime::reconcile::questions::{IfGone, IfUnchanged};
+use balsa_controller_runtime::reconcile::world::World;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::action::Severity::{Normal, Warning};
 use balsa_controller_runtime::target::Target;
 use balsa_controller_runtime::volume::{reservation, volume_name};
-use balsa_controller_runtime::world::World;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::action::Severity::{Normal, Warning};
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::api::storage::v1::StorageClass;
 

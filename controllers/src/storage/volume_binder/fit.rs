@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use balsa_controller_runtime::object::{annotation, is_deleting, key_of, uid_of};
+use balsa_controller_runtime::reconcile::world::{CLAIM, World};
 use balsa_controller_runtime::volume::{capacity_bytes, requested_bytes, reservation};
-use balsa_controller_runtime::world::{CLAIM, World};
 use balsa_machinery::labels::matches;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 

@@ -10,11 +10,11 @@ mod fit;
 mod volume;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::object::{key_of, name_of};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{CLAIM, Change, VOLUME, World};
 use balsa_controller_runtime::volume::reservation;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{CLAIM, Change, VOLUME, World};
 use jiff::Timestamp;
 
 /// Several workers would choose the same volume and then conflict.

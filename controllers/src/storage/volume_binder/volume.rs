@@ -2,11 +2,11 @@
 //! the claim is gone.
 
 use balsa_controller_runtime::object::{annotation, name_of, uid_of};
-use balsa_controller_runtime::questions::IfGone;
+use balsa_controller_runtime::reconcile::questions::IfGone;
+use balsa_controller_runtime::reconcile::world::World;
+use balsa_controller_runtime::reconcile::world::action::{Action, Severity};
 use balsa_controller_runtime::target::Target;
 use balsa_controller_runtime::volume::{reservation, volume_name};
-use balsa_controller_runtime::world::World;
-use balsa_controller_runtime::world::action::{Action, Severity};
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 
 use super::BOUND_BY_CONTROLLER;

@@ -3,10 +3,10 @@
 //! The resizer of the volume's driver does the expansion, as in stock for every volume without an in-tree plugin.
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::action::{Action, Severity};
+use balsa_controller_runtime::reconcile::world::{Change, World};
 use balsa_controller_runtime::volume::{capacity_bytes, requested_bytes};
-use balsa_controller_runtime::world::action::{Action, Severity};
-use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
 
 use super::bound_volume;

@@ -1,8 +1,8 @@
 //! A class of volume attributes stays while a claim or volume has it, had it, or is to have it.
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{Change, World};
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{Change, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 

@@ -10,10 +10,10 @@ use async_trait::async_trait;
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::object::{controller_of, is_deleting, key_of, name_of, namespace_of, uid_of};
 use balsa_controller_runtime::pod::{names_of_claims, node_name};
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
-use balsa_controller_runtime::world::findings::Existence;
-use balsa_controller_runtime::world::{CLAIM, Change, World};
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::ask::{Answer, Outside, Question};
+use balsa_controller_runtime::reconcile::world::findings::Existence;
+use balsa_controller_runtime::reconcile::world::{CLAIM, Change, World};
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 

@@ -15,7 +15,7 @@ mod claim;
 mod unused;
 mod volume;
 
-use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::reconcile::driver::Controller;
 
 pub const CLAIMS: Controller = Controller {
     name: "persistentvolumeclaim-protection-controller",

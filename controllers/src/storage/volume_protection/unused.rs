@@ -3,8 +3,8 @@
 use balsa_base::flags::kubernetes::Gate;
 use balsa_controller_runtime::object::{api_time, is_deleting, key_of};
 use balsa_controller_runtime::pod::is_terminated;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{CLAIM, World};
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{CLAIM, World};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, PersistentVolumeClaimCondition};
 

@@ -1,8 +1,8 @@
 //! A volume stays while it is bound.
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{Change, World};
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{Change, World};
 use jiff::Timestamp;
 
 use crate::finalizer::{adopted, released, waits};

@@ -1,7 +1,7 @@
 //! Reads one metric from `metrics.k8s.io`, `custom.metrics.k8s.io` or `external.metrics.k8s.io`.
 
 use balsa_client::{Error, ResourceType};
-use balsa_controller_runtime::world::ask::Outside;
+use balsa_controller_runtime::reconcile::world::ask::Outside;
 use balsa_machinery::Selector;
 use balsa_machinery::json::{items, quantity, text};
 use jiff::{SignedDuration, Timestamp};

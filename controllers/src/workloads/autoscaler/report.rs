@@ -1,7 +1,7 @@
 //! The status and the actions that a round collects.
 
 use balsa_controller_runtime::object::api_time;
-use balsa_controller_runtime::world::action::{Action, Severity};
+use balsa_controller_runtime::reconcile::world::action::{Action, Severity};
 use jiff::Timestamp;
 use k8s_openapi::api::autoscaling::v2::{
     HorizontalPodAutoscaler, HorizontalPodAutoscalerCondition, HorizontalPodAutoscalerStatus,

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use balsa_controller_runtime::object::{is_deleting, name_of, reference_to};
+use balsa_controller_runtime::reconcile::world::action::{Action, Announce};
 use balsa_controller_runtime::target::{Deletion, Target};
-use balsa_controller_runtime::world::action::{Action, Announce};
 use k8s_openapi::api::batch::v1::{CronJob, Job};
 
 use crate::workloads::job::{COMPLETE, ended};

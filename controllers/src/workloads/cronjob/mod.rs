@@ -10,8 +10,8 @@ mod plan;
 mod status;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::world::{Change, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::{Change, World};
 use k8s_openapi::api::batch::v1::CronJob;
 
 pub use plan::plan;

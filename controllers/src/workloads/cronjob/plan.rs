@@ -8,10 +8,10 @@ use balsa_controller_runtime::object::{
     controller_reference, created_at, is_deleting, name_of, namespace_of, plus_seconds, reference_to,
     time_until, uid_of,
 };
-use balsa_controller_runtime::questions::{IfGone, IfUnchanged};
+use balsa_controller_runtime::reconcile::questions::{IfGone, IfUnchanged};
+use balsa_controller_runtime::reconcile::world::action::{Action, Announce, Severity};
+use balsa_controller_runtime::reconcile::world::{OWNER, World, owned_by};
 use balsa_controller_runtime::target::Target;
-use balsa_controller_runtime::world::action::{Action, Announce, Severity};
-use balsa_controller_runtime::world::{OWNER, World, owned_by};
 use balsa_machinery::cron::Schedule;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use balsa_controller_runtime::object::{annotation, name_of, reference_to, uid_of};
-use balsa_controller_runtime::world::action::{Action, Severity};
+use balsa_controller_runtime::reconcile::world::action::{Action, Severity};
 use k8s_openapi::api::batch::v1::{CronJob, CronJobStatus, Job};
 use k8s_openapi::api::core::v1::ObjectReference;
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use balsa_base::backoff;
 use balsa_controller_runtime::object::time_until;
-use balsa_controller_runtime::world::World;
-use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::reconcile::world::World;
+use balsa_controller_runtime::reconcile::world::action::Action;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::DaemonSet;
 

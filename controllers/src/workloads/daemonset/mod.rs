@@ -10,8 +10,8 @@ mod rollout;
 mod status;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
-use balsa_controller_runtime::world::{Change, Delta, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::{Change, Delta, World};
 use balsa_machinery::labels::matches;
 use k8s_openapi::api::apps::v1::DaemonSet;
 use k8s_openapi::api::core::v1::Node;

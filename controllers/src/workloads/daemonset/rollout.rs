@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use balsa_controller_runtime::object::label;
 use balsa_controller_runtime::pod::is_available;
-use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::reconcile::world::action::Action;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{DaemonSet, RollingUpdateDaemonSet};
 use k8s_openapi::api::core::v1::Pod;

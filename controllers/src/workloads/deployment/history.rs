@@ -1,7 +1,7 @@
 //! Old sets above `revisionHistoryLimit` are deleted, lowest revision first; only those that are empty and say so.
 
 use balsa_controller_runtime::object::is_deleting;
-use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::reconcile::world::action::Action;
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 
 use super::replica_sets::{ReplicaSets, spec_replicas};

@@ -20,10 +20,10 @@ mod status;
 mod strategy;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::object::{controller_key, key_of};
 use balsa_controller_runtime::pod::is_terminated;
-use balsa_controller_runtime::world::{Change, Delta, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::{Change, Delta, World};
 use balsa_machinery::labels::matches;
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 use k8s_openapi::api::core::v1::Pod;

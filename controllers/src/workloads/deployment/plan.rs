@@ -3,8 +3,8 @@
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::object::{controller_of, is_deleting, name_of, namespace_of, uid_of};
 use balsa_controller_runtime::pod::is_terminated;
-use balsa_controller_runtime::world::action::{Action, Severity};
-use balsa_controller_runtime::world::{OWNER, World, owned_by};
+use balsa_controller_runtime::reconcile::world::action::{Action, Severity};
+use balsa_controller_runtime::reconcile::world::{OWNER, World, owned_by};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentStatus, ReplicaSet};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use balsa_controller_runtime::object::{annotation, created_at, label, name_of};
-use balsa_controller_runtime::world::action::{Action, Severity};
+use balsa_controller_runtime::reconcile::world::action::{Action, Severity};
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 use serde_json::json;

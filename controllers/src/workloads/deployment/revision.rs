@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use balsa_controller_runtime::object::{annotate, annotation};
-use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::reconcile::world::action::Action;
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 use serde_json::{Value, json};
 

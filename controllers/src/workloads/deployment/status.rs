@@ -4,7 +4,7 @@
 //! turns False. Reasons and messages are those that `kubectl rollout status` reads.
 
 use balsa_controller_runtime::object::{api_time, name_of, plus_seconds, time_until};
-use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::reconcile::world::action::Action;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentCondition, DeploymentStatus, ReplicaSetStatus};
 

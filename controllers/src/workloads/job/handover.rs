@@ -16,10 +16,10 @@ use balsa_controller_runtime::limits::CACHE_CATCH_UP;
 use balsa_controller_runtime::object::{
     has_finalizer, is_controlled_by, key_of, namespace_of, revision_of, uid_of,
 };
+use balsa_controller_runtime::reconcile::world::World;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::ask::{Answer, Outside, Question};
 use balsa_controller_runtime::target::{KindRef, resource_type};
-use balsa_controller_runtime::world::World;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::ask::{Answer, Outside, Question};
 use balsa_machinery::Selector;
 use balsa_machinery::labels::matches;
 use jiff::Timestamp;

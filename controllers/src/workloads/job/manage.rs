@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use balsa_controller_runtime::object::{has_finalizer, uid_of};
-use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::reconcile::world::action::Action;
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::json;
 

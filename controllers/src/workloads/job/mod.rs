@@ -19,10 +19,10 @@ mod verdict;
 mod view;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::names::JOB_TRACKING_FINALIZER as TRACKING;
 use balsa_controller_runtime::object::{controller_of, has_finalizer, namespace_of};
-use balsa_controller_runtime::world::{Change, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::{Change, World};
 use balsa_machinery::labels::matches;
 
 use super::claim::claimants;

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::object::{controller_of, has_finalizer};
-use balsa_controller_runtime::questions::OwnerExists;
+use balsa_controller_runtime::reconcile::questions::OwnerExists;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{COUNTED, OwnerFinding, World};
 use balsa_controller_runtime::target::OwnerId;
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{COUNTED, OwnerFinding, World};
 use jiff::Timestamp;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::Pod;

@@ -1,10 +1,10 @@
 //! podgroup-protection: a deleted PodGroup stays until all its pods have ended. The API server adds the finalizer.
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::pod::{group_of, is_terminated};
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{Change, POD_GROUP, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{Change, POD_GROUP, World};
 use jiff::Timestamp;
 
 use crate::finalizer::{released, waits};

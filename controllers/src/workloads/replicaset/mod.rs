@@ -10,9 +10,9 @@ mod rank_test;
 mod status;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::object::{key_of, uid_of};
-use balsa_controller_runtime::world::{Change, Delta, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::{Change, Delta, World};
 use balsa_machinery::labels::matches;
 use k8s_openapi::api::apps::v1::ReplicaSet;
 use k8s_openapi::api::core::v1::{Pod, ReplicationController};

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::object::{controller_of, is_deleting, namespace_of, uid_of};
 use balsa_controller_runtime::pod::{is_active, is_terminated};
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{OWNER, World, owned_by};
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{OWNER, World, owned_by};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 

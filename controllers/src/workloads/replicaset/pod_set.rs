@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 
 use balsa_client::shared_codecs::from_value;
-use balsa_controller_runtime::world::Tabled;
+use balsa_controller_runtime::reconcile::world::Tabled;
 use k8s_openapi::api::apps::v1::{ReplicaSet, ReplicaSetStatus};
 use k8s_openapi::api::core::v1::{PodTemplateSpec, ReplicationController, ReplicationControllerStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use balsa_controller_runtime::object::{api_time, time_until};
 use balsa_controller_runtime::pod::{available_at, is_available, is_ready};
-use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::reconcile::world::action::Action;
 use balsa_machinery::labels::includes;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{ReplicaSetCondition, ReplicaSetStatus};

@@ -6,8 +6,8 @@
 use balsa_controller_runtime::object::{
     controller_reference, is_deleting, name_of, namespace_of, reference_to, uid_of,
 };
-use balsa_controller_runtime::world::World;
-use balsa_controller_runtime::world::action::{Action, Announce};
+use balsa_controller_runtime::reconcile::world::World;
+use balsa_controller_runtime::reconcile::world::action::{Action, Announce};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};

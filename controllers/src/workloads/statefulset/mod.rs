@@ -10,9 +10,9 @@ mod plan;
 mod status;
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::object::{key_of, name_of, namespace_of};
-use balsa_controller_runtime::world::{Change, World};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::{Change, World};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use balsa_controller_runtime::object::{is_deleting, label, time_until};
 use balsa_controller_runtime::pod::{available_at, is_available, is_ready, phase};
-use balsa_controller_runtime::world::action::Action;
+use balsa_controller_runtime::reconcile::world::action::Action;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{StatefulSet, StatefulSetStatus};
 use k8s_openapi::api::core::v1::Pod;

@@ -1,11 +1,11 @@
 //! ttl_after_finished: deletes jobs some time after their end, with their pods, where they ask for it.
 
 use balsa_client::ObjectKey;
-use balsa_controller_runtime::driver::Controller;
 use balsa_controller_runtime::object::{is_deleting, key_of, plus_seconds, time_until};
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{Change, World};
 use balsa_controller_runtime::target::{Deletion, Target};
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
 
 use super::job::ended;

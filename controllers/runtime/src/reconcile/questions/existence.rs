@@ -8,10 +8,10 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Status;
 
 use crate::limits::CACHE_CATCH_UP;
+use crate::reconcile::world::World;
+use crate::reconcile::world::action::Action;
+use crate::reconcile::world::ask::{Answer, Outside, Question};
 use crate::target::{Target, address};
-use crate::world::World;
-use crate::world::action::Action;
-use crate::world::ask::{Answer, Outside, Question};
 
 /// Runs `then` only if the object does not exist. A target without a uid stands for any object of its name.
 pub struct IfGone {

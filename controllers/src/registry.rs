@@ -1,9 +1,9 @@
 //! Lists the controllers, and selects them by `--controllers` and `--feature-gates`.
 
 use balsa_base::flags::kubernetes::{Features, Gate};
-use balsa_controller_runtime::driver::Controller;
+use balsa_controller_runtime::reconcile::driver::Controller;
+use balsa_controller_runtime::reconcile::world::Source::{self, *};
 use balsa_controller_runtime::upstream_names::UpstreamNames;
-use balsa_controller_runtime::world::Source::{self, *};
 
 use crate::cleanup::{garbage, namespace, pod_garbage, storage_migration, storage_version_garbage};
 use crate::cloud;
@@ -135,7 +135,7 @@ pub fn find(name: &str) -> Option<&'static Entry> {
     PRESENT.iter().chain(CLOUD_ENTRIES).find(|entry| entry.is_called(name))
 }
 
-/// A controller that the catalog does not know may look at everything.
+/// A controller that the registry does not know may look at everything.
 pub fn sources(name: &str) -> &'static [Source] {
     find(name).map_or(Source::ALL, |entry| entry.sources)
 }

@@ -58,9 +58,9 @@ use crate::names::{
     BOOTSTRAP_TOKEN_TYPE, JOB_TRACKING_FINALIZER, LEGACY_TOKEN_CONFIG_MAP, SERVICE_ACCOUNT_TOKEN_TYPE,
 };
 use crate::object::{controller_key, controller_of, is_deleting, namespace_of, uid_of};
+use crate::reconcile::world::settings::Settings;
 use crate::service::claimant;
 use crate::volume::{node_of_capacity, node_of_volume};
-use crate::world::settings::Settings;
 pub use findings::{Disruption, Findings, NamespaceContent, OwnerFinding, ScaleFinding};
 pub use graph::{Graph, GraphChange};
 pub use table::Table;

@@ -104,7 +104,7 @@ mod tests {
 
     use super::*;
     use crate::object::meta_of;
-    use crate::world::World;
+    use crate::reconcile::world::World;
 
     #[test]
     fn an_unused_pod_is_freed_and_reads_the_same_later_and_a_large_set_is_decoded_once() {

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use balsa_client::Client;
-use balsa_controller_runtime::act::Actor;
-use balsa_controller_runtime::driver::{Controller, Driver};
 use balsa_controller_runtime::error::Error;
+use balsa_controller_runtime::reconcile::act::Actor;
+use balsa_controller_runtime::reconcile::driver::{Controller, Driver};
+use balsa_controller_runtime::reconcile::world::feed::Feeds;
+use balsa_controller_runtime::reconcile::world::graph_feeds::GraphFeeds;
+use balsa_controller_runtime::reconcile::world::{Change, Source, World};
 use balsa_controller_runtime::recorder::Recorder;
-use balsa_controller_runtime::world::feed::Feeds;
-use balsa_controller_runtime::world::graph_feeds::GraphFeeds;
-use balsa_controller_runtime::world::{Change, Source, World};
 use balsa_controller_runtime::{election, health, metrics};
 use futures::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot};
@@ -17,18 +17,17 @@ use tokio_util::sync::CancellationToken;
 use tracing::info;
 
 use crate::args::ControllersConfig;
-use crate::catalog;
-pub use crate::compat::run::*;
 use crate::limits::CHANGES_QUEUED;
+use crate::registry;
 
 /// All controllers.
 pub fn all() -> Vec<Controller> {
-    catalog::PRESENT.iter().chain(catalog::CLOUD_ENTRIES).map(|entry| entry.controller).collect()
+    registry::PRESENT.iter().chain(registry::CLOUD_ENTRIES).map(|entry| entry.controller).collect()
 }
 
 /// Whether `name` is the controller's name or an older one.
 pub fn is_called(controller: &Controller, name: &str) -> bool {
-    catalog::find(name).is_some_and(|entry| entry.controller.name == controller.name)
+    registry::find(name).is_some_and(|entry| entry.controller.name == controller.name)
 }
 
 /// Runs until `shutdown`. `ready` fires when the World is complete; with leader election the work begins when the
@@ -50,7 +49,7 @@ async fn connect_and_run(
     shutdown: CancellationToken,
 ) -> Result<(), Error> {
     let is_cloud =
-        |it: &Controller| catalog::CLOUD_ENTRIES.iter().any(|entry| entry.controller.name == it.name);
+        |it: &Controller| registry::CLOUD_ENTRIES.iter().any(|entry| entry.controller.name == it.name);
     let component = if config.controllers.iter().all(is_cloud) { "cloud-controllers" } else { "controllers" };
     let (client, ready) = health::open_as(component, &config.client, config.health, ready, &shutdown).await?;
     info!(cluster = config.cluster_name, controllers = config.controllers.len(), "starting the controllers");
@@ -67,8 +66,12 @@ pub(crate) async fn run_with(
     shutdown: CancellationToken,
 ) {
     let world = Arc::new(World::new(config.settings));
-    let sources: Vec<Source> =
-        config.controllers.iter().flat_map(|controller| catalog::sources(controller.name)).copied().collect();
+    let sources: Vec<Source> = config
+        .controllers
+        .iter()
+        .flat_map(|controller| registry::sources(controller.name))
+        .copied()
+        .collect();
     crate::storage::metrics::export(&world, &config.controllers);
     crate::storage::selinux_warning::export_metric(&world, &config.controllers);
     let driver = Arc::new(Driver::new(world.clone(), config.controllers));

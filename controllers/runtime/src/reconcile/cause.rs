@@ -7,7 +7,7 @@ use balsa_client::{Cause, ObjectKey, Resource};
 
 use crate::object::revision_of;
 use crate::pod::node_name;
-use crate::world::World;
+use crate::reconcile::world::World;
 
 pub(crate) fn of(actor: &'static str, world: &World, key: &ObjectKey) -> Cause {
     let revision = match actor.trim_end_matches("-controller") {

@@ -7,8 +7,8 @@ use serde_json::Value;
 use super::awaited::{Awaited, leaving, revision_of_kind, revision_of_object};
 use super::{ActError, Actor};
 use crate::object::controller_of;
+use crate::reconcile::world::action::{Announce, Note, Severity, guarded};
 use crate::target::{Deletion, Target, address, delete_options, resource_type};
-use crate::world::action::{Announce, Note, Severity, guarded};
 use crate::writable::{Writable, Written};
 
 type Wrote = Result<Option<Awaited>, ActError>;

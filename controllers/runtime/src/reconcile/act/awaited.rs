@@ -5,8 +5,8 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use crate::limits::OWN_WRITE_WAIT;
+use crate::reconcile::world::{Progress, World};
 use crate::target::{KindRef, Target};
-use crate::world::{Progress, World};
 use crate::writable::Writable;
 
 /// A write that the World must show before the key may be planned again.

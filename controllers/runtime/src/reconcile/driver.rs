@@ -24,12 +24,13 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tracing::{Instrument, debug, error, error_span, warn};
 
-use crate::act::{Actor, Outcome};
 use crate::limits::{LOOK_AGAIN_MIN, REST_MAX, REST_STEP, WRITES_WITHOUT_REST};
+use crate::metrics;
+use crate::reconcile::act::{Actor, Outcome};
+use crate::reconcile::cause;
+use crate::reconcile::world::action::Action;
+use crate::reconcile::world::{Change, World};
 use crate::upstream_names::UpstreamNames;
-use crate::world::action::Action;
-use crate::world::{Change, World};
-use crate::{cause, metrics};
 
 /// A controller is a row: who looks again because of a change, and what is to be done for a key.
 #[derive(Clone, Copy)]

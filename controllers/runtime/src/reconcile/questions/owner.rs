@@ -5,10 +5,10 @@ use std::fmt;
 use async_trait::async_trait;
 use jiff::Timestamp;
 
+use crate::reconcile::world::action::Action;
+use crate::reconcile::world::ask::{Answer, Outside, Question};
+use crate::reconcile::world::{OwnerFinding, World};
 use crate::target::OwnerId;
-use crate::world::action::Action;
-use crate::world::ask::{Answer, Outside, Question};
-use crate::world::{OwnerFinding, World};
 
 pub struct OwnerExists(pub OwnerId);
 

@@ -20,7 +20,7 @@ pub use crate::storage::{
 };
 pub use crate::workloads::{cronjob, daemonset, podgroup_protection, statefulset, ttl_after_finished};
 
-impl crate::catalog::Entry {
+impl crate::registry::Entry {
     /// Returns the gate that this controller needs, if it is off.
     pub fn closed_gate(&self, features: Features) -> Option<Feature> {
         self.missing_gate(features)?.try_into().ok()
@@ -106,7 +106,7 @@ pub(crate) mod cloud {
     };
 
     pub use crate::args::cloud::{CloudArgs, PORT};
-    pub use crate::catalog::CLOUD_ENTRIES as ENTRIES;
+    pub use crate::registry::CLOUD_ENTRIES as ENTRIES;
 }
 
 pub(crate) mod limits {
@@ -115,7 +115,12 @@ pub(crate) mod limits {
     pub use balsa_scheduler::WRITES_IN_FLIGHT as BINDINGS_IN_FLIGHT;
 }
 
-pub(crate) mod run {
+pub mod catalog {
+    pub use crate::registry::*;
+}
+
+pub mod run {
+    pub use crate::manager::*;
     pub use balsa_controller_runtime::election::{LeaderElection, lead};
     pub use balsa_controller_runtime::health::open;
 }

@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
+use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::graph::{
+    FOREGROUND_FINALIZER, GraphChange, ORPHAN_FINALIZER, Vertex,
+};
+use balsa_controller_runtime::reconcile::world::settings::Settings;
+use balsa_controller_runtime::reconcile::world::{Change, World};
 use balsa_controller_runtime::target::{Deletion, KindRef, Target};
-use balsa_controller_runtime::world::action::Action;
-use balsa_controller_runtime::world::graph::{FOREGROUND_FINALIZER, GraphChange, ORPHAN_FINALIZER, Vertex};
-use balsa_controller_runtime::world::settings::Settings;
-use balsa_controller_runtime::world::{Change, World};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::{Value, json};

@@ -6,10 +6,10 @@ use async_trait::async_trait;
 use jiff::Timestamp;
 
 use crate::limits::CACHE_CATCH_UP;
+use crate::reconcile::world::World;
+use crate::reconcile::world::action::Action;
+use crate::reconcile::world::ask::{Answer, Outside, Question};
 use crate::target::{Target, address};
-use crate::world::World;
-use crate::world::action::Action;
-use crate::world::ask::{Answer, Outside, Question};
 
 /// Runs `then` only if the object is still at the target's revision.
 pub struct IfUnchanged {

@@ -21,12 +21,12 @@ use parking_lot::Mutex;
 
 use self::awaited::Awaited;
 use self::step::Step;
-use crate::act::account::Account;
 use crate::limits::{REQUESTS_IN_FLIGHT, SLOW_START_FIRST};
+use crate::reconcile::act::account::Account;
+use crate::reconcile::world::World;
+use crate::reconcile::world::action::Action;
 use crate::recorder::Recorder;
 use crate::upstream_names::UpstreamNames;
-use crate::world::World;
-use crate::world::action::Action;
 
 #[derive(Clone)]
 pub struct Actor {

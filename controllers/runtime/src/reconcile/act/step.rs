@@ -6,7 +6,7 @@ use std::mem::discriminant;
 use balsa_client::ObjectKey;
 
 use crate::object::key_of;
-use crate::world::action::Action;
+use crate::reconcile::world::action::Action;
 
 pub enum Step {
     One(Box<Action>),

@@ -1,0 +1,3 @@
+//! Keeps the released paths.
+
+pub use crate::reconcile::{act, driver, questions, world};
