@@ -20,11 +20,10 @@ const WRITES: i64 = 50;
 fn found(adjust: impl Fn(&mut Config)) -> Cluster {
     let cluster = Cluster::start(3, adjust);
     cluster.elect(LEADER);
-    cluster.block_on(async |cluster| {
-        for member in [LEADER, DAMAGED, THIRD] {
-            cluster.put_patiently(member, "founded").await;
-        }
-    });
+    cluster.block_on(async |cluster| cluster.put_patiently(LEADER, "founded").await);
+    for member in [DAMAGED, THIRD] {
+        wait_for_mark(&cluster, LEADER, member);
+    }
     cluster
 }
 
