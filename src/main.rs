@@ -270,14 +270,14 @@ async fn run(verb: Verb) -> Result<ExitCode> {
         Verb::Controllers(args) => {
             logging::init_kubernetes(&args.log);
             shutdown::on_signal(&shutdown)?;
-            balsa_controllers::run_controllers(args.into_config()?, when_ready(), shutdown)
+            balsa_controllers::manager::run_controllers(args.load()?, when_ready(), shutdown)
                 .await
                 .map_err(Into::into)
         }
         Verb::CloudControllers(args) => {
             logging::init_kubernetes(&args.log);
             shutdown::on_signal(&shutdown)?;
-            balsa_controllers::run_controllers(args.into_config()?, when_ready(), shutdown)
+            balsa_controllers::manager::run_controllers(args.load()?, when_ready(), shutdown)
                 .await
                 .map_err(Into::into)
         }

@@ -18,11 +18,11 @@ use std::time::Duration;
 use balsa_base::flags::kubernetes::{Features, LogFlags, gates};
 use balsa_base::flags::{Refused, duration, value};
 use balsa_client::ClientConfig;
-use balsa_controller_runtime::election::{self, LeaderElection};
+use balsa_controller_runtime::election::{self};
 use balsa_controller_runtime::error::{Error, read_file};
 use balsa_controller_runtime::flags::autoscaler::AutoscalerFlags;
 use balsa_controller_runtime::flags::{self, client_config, number, period};
-use balsa_controller_runtime::health::{self, HealthConfig};
+use balsa_controller_runtime::health::{self};
 use balsa_controller_runtime::reconcile::driver::Controller;
 use balsa_controller_runtime::reconcile::world::provider::Cloud;
 use balsa_controller_runtime::reconcile::world::settings::Settings;
@@ -36,6 +36,7 @@ use self::refused::KubeControllerManager;
 use self::workers::Workers;
 pub use crate::compat::args::*;
 use crate::identity::certificates::SigningFlags;
+use crate::manager::ManagerConfig;
 use crate::registry;
 
 #[derive(Args, Clone, Debug)]
@@ -144,21 +145,9 @@ pub struct ControllersArgs {
     pub feature_gates: String,
 }
 
-/// Everything that `run_controllers` needs.
-#[derive(Clone)]
-pub struct ControllersConfig {
-    pub client: ClientConfig,
-    pub cluster_name: String,
-    pub uses_service_accounts: bool,
-    pub settings: Settings,
-    pub controllers: Vec<Controller>,
-    pub health: HealthConfig,
-    /// Works at once, and alone, when unset.
-    pub leader_election: Option<LeaderElection>,
-}
-
 impl ControllersArgs {
-    pub fn into_config(mut self) -> Result<ControllersConfig, Error> {
+    #[doc(hidden)]
+    pub fn load(mut self) -> Result<ManagerConfig, Error> {
         if let Some(merged) = self.file.merged()? {
             self = merged;
         }
@@ -171,7 +160,7 @@ impl ControllersArgs {
         if !self.master.is_empty() {
             client.server.clone_from(&self.master);
         }
-        Ok(ControllersConfig {
+        Ok(ManagerConfig {
             settings: self.settings(&client)?,
             client,
             cluster_name: self.cluster_name.clone(),

@@ -38,8 +38,10 @@ mod percent;
 #[cfg(test)]
 mod testing;
 
-pub use args::{ControllersArgs, ControllersConfig};
+pub use args::ControllersArgs;
 pub use balsa_controller_runtime::error::Error;
+pub use compat::args::ControllersConfig;
+pub use compat::run::run_controllers;
 pub use compat::{
     Recorder, SchedulerArgs, SchedulerConfig, act, action, ask, attach_detach, autoscaler, bootstrap_token,
     catalog, certificates, cluster_role_aggregation, cronjob, daemonset, deployment, device_taint_eviction,
@@ -50,4 +52,3 @@ pub use compat::{
     serviceaccount, settings, statefulset, storage_migration, storage_version_garbage, taint_eviction,
     token_secret, trust_bundle, ttl_after_finished, volume_binder, volume_expander, volume_protection, world,
 };
-pub use manager::run_controllers;

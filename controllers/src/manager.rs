@@ -2,13 +2,16 @@
 
 use std::sync::Arc;
 
-use balsa_client::Client;
+use balsa_client::{Client, ClientConfig};
+use balsa_controller_runtime::election::LeaderElection;
 use balsa_controller_runtime::error::Error;
+use balsa_controller_runtime::health::HealthConfig;
 use balsa_controller_runtime::reconcile::act::Actor;
 use balsa_controller_runtime::reconcile::driver::{Controller, Driver};
 use balsa_controller_runtime::reconcile::world::feed::Feeds;
 use balsa_controller_runtime::reconcile::world::graph_feeds::GraphFeeds;
-use balsa_controller_runtime::reconcile::world::{Change, Source, World};
+use balsa_controller_runtime::reconcile::world::settings::Settings;
+use balsa_controller_runtime::reconcile::world::{Listener, Source, World};
 use balsa_controller_runtime::recorder::Recorder;
 use balsa_controller_runtime::{election, health, metrics};
 use futures::future::BoxFuture;
@@ -16,18 +19,20 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 use tracing::info;
 
-use crate::args::ControllersConfig;
 use crate::limits::CHANGES_QUEUED;
 use crate::registry;
 
-/// All controllers.
-pub fn all() -> Vec<Controller> {
-    registry::PRESENT.iter().chain(registry::CLOUD_ENTRIES).map(|entry| entry.controller).collect()
-}
-
-/// Whether `name` is the controller's name or an older one.
-pub fn is_called(controller: &Controller, name: &str) -> bool {
-    registry::find(name).is_some_and(|entry| entry.controller.name == controller.name)
+/// Everything that `run_controllers` needs.
+#[derive(Clone)]
+pub struct ManagerConfig {
+    pub client: ClientConfig,
+    pub cluster_name: String,
+    pub uses_service_accounts: bool,
+    pub settings: Settings,
+    pub controllers: Vec<Controller>,
+    pub health: HealthConfig,
+    /// Works at once, and alone, when unset.
+    pub leader_election: Option<LeaderElection>,
 }
 
 /// Runs until `shutdown`. `ready` fires when the World is complete; with leader election the work begins when the
@@ -36,7 +41,7 @@ pub fn is_called(controller: &Controller, name: &str) -> bool {
 /// The future is boxed so that this crate compiles it, and not every caller.
 #[inline(never)]
 pub fn run_controllers(
-    config: ControllersConfig,
+    config: ManagerConfig,
     ready: oneshot::Sender<()>,
     shutdown: CancellationToken,
 ) -> BoxFuture<'static, Result<(), Error>> {
@@ -44,7 +49,7 @@ pub fn run_controllers(
 }
 
 async fn connect_and_run(
-    config: ControllersConfig,
+    config: ManagerConfig,
     ready: oneshot::Sender<()>,
     shutdown: CancellationToken,
 ) -> Result<(), Error> {
@@ -61,7 +66,7 @@ async fn connect_and_run(
 /// The same over a client that is there already.
 pub(crate) async fn run_with(
     client: Client,
-    config: ControllersConfig,
+    config: ManagerConfig,
     ready: oneshot::Sender<()>,
     shutdown: CancellationToken,
 ) {
@@ -99,7 +104,7 @@ pub async fn feed(
     client: &Client,
     world: &Arc<World>,
     sources: &[Source],
-    changes: mpsc::Sender<Change>,
+    changes: impl Listener + Clone,
     shutdown: &CancellationToken,
 ) -> bool {
     let graph = Feeds::new(client.clone(), world.clone(), changes.clone(), shutdown.clone());

@@ -78,7 +78,7 @@ pub const PRESENT: &[Entry] = &[
     entry(pod_garbage::CONTROLLER, &[Node, Pod]),
     entry(cluster_role_aggregation::CONTROLLER, &[ClusterRole]),
     entry(disruption::CONTROLLER, &[PodDisruptionBudget, Deployment, ReplicaSet, StatefulSet, Pod]),
-    entry(resourcequota::CONTROLLER, &[ResourceQuota, PersistentVolumeClaim, Service, Pod, ResourceClaim, Graph]),
+    entry(resourcequota::CONTROLLER, &[ResourceQuota, PersistentVolumeClaim, Service, Pod, ResourceClaim, DeviceClass, Graph]),
     entry(policy_status::CONTROLLER, &[ValidatingAdmissionPolicy]),
     entry(legacy_token::CONTROLLER, &[Secret, ServiceAccount, ConfigMap, Pod]),
     entry(trust_bundle::CONTROLLER, &[ClusterTrustBundle, Namespace]),

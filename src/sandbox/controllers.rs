@@ -2,7 +2,8 @@
 
 use anyhow::{Context, Result};
 use balsa_apiserver::pki;
-use balsa_controllers::{ControllersArgs, ControllersConfig, registry, run_controllers};
+use balsa_controllers::manager::{ManagerConfig, run_controllers};
+use balsa_controllers::{ControllersArgs, registry};
 
 use super::servers::flag_name;
 use crate::host::layout::Layout;
@@ -27,7 +28,7 @@ pub fn config(
     lists: &[String],
     layout: &Layout,
     apiserver_flags: &[String],
-) -> Result<Option<ControllersConfig>> {
+) -> Result<Option<ManagerConfig>> {
     if lists.iter().all(String::is_empty) {
         return Ok(None);
     }
@@ -40,12 +41,12 @@ pub fn config(
         );
     }
     let args = flags::parse::<ControllersArgs>(Part::Controllers, words)?;
-    let mut config = args.into_config().context("settings of the controllers")?;
+    let mut config = args.load().context("settings of the controllers")?;
     config.client = config.client.pinned_to(&config.client.server);
     Ok(Some(config))
 }
 
-pub async fn start(config: ControllersConfig, parts: &mut Parts) -> Result<()> {
+pub async fn start(config: ManagerConfig, parts: &mut Parts) -> Result<()> {
     parts.start(Part::Controllers, |ready, stop| run_controllers(config, ready, stop));
     parts.until_ready(Part::Controllers).await
 }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow};
 use balsa_apiserver::pki::Authority;
 use balsa_apiserver::{Config, Standalone, run_standalone};
-use balsa_controllers::ControllersConfig;
+use balsa_controllers::manager::ManagerConfig;
 use tokio_util::sync::CancellationToken;
 
 use super::{assets, controllers, servers};
@@ -56,7 +56,7 @@ pub async fn run_apiserver(
 }
 
 /// Makes the API server trust one more client CA, whose key is deleted once it has signed the controllers' certificate.
-fn requested_controllers(apiserver: &mut Config) -> Result<Option<ControllersConfig>> {
+fn requested_controllers(apiserver: &mut Config) -> Result<Option<ManagerConfig>> {
     let list = std::env::var_os(controllers::VARIABLE).unwrap_or_default();
     let list = controllers::parse(&list.to_string_lossy()).map_err(|mistakes| anyhow!(mistakes))?;
     if list.is_empty() {

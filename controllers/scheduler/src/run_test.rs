@@ -31,8 +31,8 @@ async fn a_victim_gets_its_condition_and_the_preemptor_its_room() {
         ],
     );
     let (low, high) = (ObjectKey::new("default", "low"), ObjectKey::new("default", "high"));
-    server.until("the event", |cluster| cluster.all().any(|event| event["reason"] == "Preempted")).await;
-    server.with(|cluster| {
+    server.wait_until("the event", |cluster| cluster.all().any(|event| event["reason"] == "Preempted")).await;
+    server.as_user(|cluster| {
         let victim = cluster.existing("Pod", &low);
         assert!(victim["metadata"]["deletionTimestamp"].is_string());
         assert_eq!(victim["status"]["conditions"][0]["type"], "DisruptionTarget");
@@ -40,7 +40,9 @@ async fn a_victim_gets_its_condition_and_the_preemptor_its_room() {
         assert_eq!(cluster.existing("Pod", &high)["status"]["nominatedNodeName"], "a");
         cluster.patch("Pod", &low, &json!({ "status": { "phase": "Failed" } }));
     });
-    server.until("the binding", |cluster| cluster.existing("Pod", &high)["spec"]["nodeName"] == "a").await;
+    server
+        .wait_until("the binding", |cluster| cluster.existing("Pod", &high)["spec"]["nodeName"] == "a")
+        .await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -61,12 +63,12 @@ async fn claims_are_written_before_the_binding_and_undone_when_the_pod_ends() {
     let (pod, claim) = (ObjectKey::new("default", "p"), ObjectKey::new("default", "c"));
     let is_reserved = |claim: &&Value| claim["status"]["reservedFor"][0]["name"] == "p";
     server
-        .until("both claims and the pod's status", |cluster| {
+        .wait_until("both claims and the pod's status", |cluster| {
             cluster.all().filter(is_reserved).count() == 2
                 && cluster.existing("Pod", &pod)["status"]["extendedResourceClaimStatus"].is_object()
         })
         .await;
-    server.with(|cluster| {
+    server.as_user(|cluster| {
         let claim = cluster.existing("ResourceClaim", &claim);
         assert_eq!(claim["metadata"]["finalizers"][0], "resource.kubernetes.io/delete-protection");
         assert_eq!(claim["status"]["allocation"]["devices"]["results"][0]["device"], "d0");
@@ -74,7 +76,7 @@ async fn claims_are_written_before_the_binding_and_undone_when_the_pod_ends() {
         cluster.patch("Pod", &pod, &json!({ "status": { "phase": "Failed" } }));
     });
     server
-        .until("one claim deleted and the other free", |cluster| {
+        .wait_until("one claim deleted and the other free", |cluster| {
             cluster.keys("ResourceClaim").len() == 1
                 && cluster.existing("ResourceClaim", &claim)["status"]["allocation"].is_null()
         })
@@ -89,7 +91,7 @@ async fn an_extender_binds_in_place_of_the_scheduler() {
     let tells = |event: &Value| {
         event["message"].as_str().is_some_and(|text| text.ends_with(r#"asked for "p" on "a""#))
     };
-    server.until("the extender's answer", |cluster| cluster.all().any(tells)).await;
+    server.wait_until("the extender's answer", |cluster| cluster.all().any(tells)).await;
 }
 
 #[tokio::test]
@@ -176,7 +178,7 @@ fn start(policy: Policy, objects: &[(&str, &str, &str)]) -> Server {
         let mut object = object(kind, name, fields);
         let is_core = kind == "Pod" || kind == "Node";
         object["apiVersion"] = json!(if is_core { "v1" } else { "resource.k8s.io/v1" });
-        server.with(|cluster| cluster.put(object));
+        server.as_user(|cluster| cluster.put(object));
     }
     let actor = Actor { client: server.client(), recorder: server.recorder(), policy: Arc::new(policy) };
     tokio::spawn(schedule(actor, None, CancellationToken::new()));

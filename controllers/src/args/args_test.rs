@@ -1,6 +1,7 @@
 //! The command lines that kubeadm 1.36 writes start both components, and every stock flag acts or is refused.
 
 use balsa_base::flags::Table;
+use balsa_controller_runtime::health::HealthConfig;
 use balsa_controller_testing::pki::{TestCa, parse_flags};
 use balsa_scheduler::SchedulerArgs;
 use tokio_util::sync::CancellationToken;
@@ -42,16 +43,16 @@ impl Machine {
         parse_flags(&line.replace('@', &self.ca.path("")))
     }
 
-    fn configured(&self, fields: &str, line: &str) -> Result<ControllersConfig, String> {
+    fn configured(&self, fields: &str, line: &str) -> Result<ManagerConfig, String> {
         let head = "apiVersion: kubecontrollermanager.config.k8s.io/v1alpha1\nkind: KubeControllerManagerConfiguration";
         self.ca.write("config", &format!("{head}\n{}", fields.replace('@', &self.ca.path(""))));
         let args: ControllersArgs = self.parse(&format!("--config=@config {line}"))?;
-        args.into_config().map_err(|error| error.to_string())
+        args.load().map_err(|error| error.to_string())
     }
 
-    fn controllers(&self, more: &str) -> Result<ControllersConfig, String> {
+    fn controllers(&self, more: &str) -> Result<ManagerConfig, String> {
         let args: ControllersArgs = self.parse(&format!("{CONTROLLER_MANAGER} {more}"))?;
-        args.into_config().map_err(|error| error.to_string())
+        args.load().map_err(|error| error.to_string())
     }
 }
 
@@ -152,8 +153,7 @@ kubeCloudShared: { clusterName: file, allocateNodeCIDRs: true, clusterCIDR: 'fd0
 nodeIPAMController: { serviceCIDR: 10.96.0.0/12, secondaryServiceCIDR: 'fd01::/112', nodeCIDRMaskSize: 80 }
 legacySATokenCleaner: { cleanUpPeriod: 1h }";
     let machine = Machine::new();
-    let ControllersConfig { settings, controllers, cluster_name, .. } =
-        machine.configured(fields, "").unwrap();
+    let ManagerConfig { settings, controllers, cluster_name, .. } = machine.configured(fields, "").unwrap();
     assert_eq!((controllers.len(), controllers[0].workers, &*cluster_name), (2, 9, "file"));
     assert_eq!((settings.service_cidrs.len(), settings.node_cidr_mask_size_ipv6), (2, 80));
     assert_eq!(settings.legacy_token_clean_up_period.as_secs(), 3600);

@@ -17,8 +17,8 @@ use balsa_controller_runtime::reconcile::world::settings::Settings;
 use clap::{ArgAction, Args, value_parser};
 use ipnet::Ipv4Net;
 
-use super::ControllersConfig;
 use super::cloud_refused::CloudControllerManager;
+use crate::manager::ManagerConfig;
 use crate::registry::{CLOUD_ENTRIES, Entry};
 
 /// Where cloud-controller-manager answers health checks.
@@ -90,13 +90,14 @@ pub struct CloudArgs {
 }
 
 impl CloudArgs {
-    pub fn into_config(self) -> Result<ControllersConfig, Error> {
+    #[doc(hidden)]
+    pub fn load(self) -> Result<ManagerConfig, Error> {
         let settings = Settings { cloud: self.cloud()?, ..Settings::default() };
         let mut client = client_config(self.kubeconfig.as_ref(), "cloud-controller-manager")?;
         if !self.master.is_empty() {
             client.server.clone_from(&self.master);
         }
-        Ok(ControllersConfig {
+        Ok(ManagerConfig {
             settings,
             client,
             uses_service_accounts: self.use_service_account_credentials,

@@ -23,7 +23,7 @@ use super::node::keys;
 use super::polled;
 
 pub const CONTROLLER: Controller =
-    Controller { name: "cloud-node-lifecycle-controller", workers: 1, keys, plan };
+    Controller { name: "cloud-node-lifecycle-controller", workers: 1, keys: &keys, plan: &plan };
 
 const SHUTDOWN: &str = "node.cloudprovider.kubernetes.io/shutdown";
 

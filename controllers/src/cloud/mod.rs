@@ -9,5 +9,4 @@ pub(crate) mod service;
 
 mod polled;
 
-pub use self::service::CONTROLLER as SERVICE_CONTROLLER;
 pub use crate::compat::cloud::*;

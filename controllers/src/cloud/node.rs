@@ -19,7 +19,8 @@ use serde_json::json;
 
 use super::polled;
 
-pub const CONTROLLER: Controller = Controller { name: "cloud-node-controller", workers: 1, keys, plan };
+pub const CONTROLLER: Controller =
+    Controller { name: "cloud-node-controller", workers: 1, keys: &keys, plan: &plan };
 
 const UNINITIALIZED: &str = "node.cloudprovider.kubernetes.io/uninitialized";
 

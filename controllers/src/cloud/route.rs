@@ -24,7 +24,8 @@ use serde_json::json;
 
 use super::polled;
 
-pub const CONTROLLER: Controller = Controller { name: "node-route-controller", workers: 1, keys, plan };
+pub const CONTROLLER: Controller =
+    Controller { name: "node-route-controller", workers: 1, keys: &keys, plan: &plan };
 
 const UNAVAILABLE: &str = "NetworkUnavailable";
 

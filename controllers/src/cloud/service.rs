@@ -22,7 +22,8 @@ use k8s_openapi::api::core::v1::{LoadBalancerIngress, Service};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use serde_json::{Value, json};
 
-pub const CONTROLLER: Controller = Controller { name: "service-lb-controller", workers: 1, keys, plan };
+pub const CONTROLLER: Controller =
+    Controller { name: "service-lb-controller", workers: 1, keys: &keys, plan: &plan };
 
 const FINALIZER: &str = "service.kubernetes.io/load-balancer-cleanup";
 /// The cause of a refusal may end without a change that the provider hears of.

@@ -10,7 +10,7 @@ use balsa_controller_runtime::reconcile::act::Actor;
 use balsa_controller_runtime::reconcile::world::action::Action;
 use balsa_controller_runtime::reconcile::world::feed::Feeds;
 use balsa_controller_runtime::reconcile::world::settings::Settings;
-use balsa_controller_runtime::reconcile::world::{Change, OwnerFinding, World};
+use balsa_controller_runtime::reconcile::world::{Change, OwnerFinding, Source, World};
 use balsa_controller_runtime::target::OwnerId;
 use balsa_controller_testing::server::Server;
 use k8s_openapi::api::core::v1::ServiceAccount;
@@ -32,7 +32,7 @@ fn bench() -> Bench {
     let world = Arc::new(World::new(Settings::default()));
     let (sender, changes) = mpsc::channel(100);
     let feeds = Feeds::new(server.client(), world.clone(), sender, CancellationToken::new());
-    Bench { actor: server.actor(world.clone()), server, world, feeds, changes }
+    Bench { actor: server.actor_on(world.clone()), server, world, feeds, changes }
 }
 
 impl Bench {
@@ -60,8 +60,8 @@ impl Bench {
 #[tokio::test(start_paused = true)]
 async fn after_a_restore_an_own_write_is_waited_for_although_its_revision_is_low() {
     let mut bench = bench();
-    let empty = bench.server.with(|cluster| cluster.snapshot());
-    bench.feeds.table::<ServiceAccount>();
+    let empty = bench.server.as_user(|cluster| cluster.snapshot());
+    bench.feeds.tables_of(&[Source::ServiceAccount], &bench.server.client().discover().await.unwrap());
     assert!(bench.feeds.synced().await);
     for name in ["a", "b", "c"] {
         bench.create(name).await;
@@ -76,13 +76,13 @@ async fn after_a_restore_an_own_write_is_waited_for_although_its_revision_is_low
 #[tokio::test(start_paused = true)]
 async fn a_write_that_a_restore_undid_is_not_waited_for() {
     let mut bench = bench();
-    let empty = bench.server.with(|cluster| cluster.snapshot());
-    bench.feeds.table::<ServiceAccount>();
+    let empty = bench.server.as_user(|cluster| cluster.snapshot());
+    bench.feeds.tables_of(&[Source::ServiceAccount], &bench.server.client().discover().await.unwrap());
     assert!(bench.feeds.synced().await);
     bench.server.mute();
     let start = Instant::now();
     let restore = async {
-        bench.server.until("the write", |cluster| !cluster.keys("ServiceAccount").is_empty()).await;
+        bench.server.wait_until("the write", |cluster| !cluster.keys("ServiceAccount").is_empty()).await;
         bench.server.restore(empty);
     };
     tokio::join!(bench.create("a"), restore);
@@ -92,7 +92,7 @@ async fn a_write_that_a_restore_undid_is_not_waited_for() {
 #[tokio::test(start_paused = true)]
 async fn a_watch_that_hangs_delays_a_plan_once_and_not_for_each_write() {
     let mut bench = bench();
-    bench.feeds.table::<ServiceAccount>();
+    bench.feeds.tables_of(&[Source::ServiceAccount], &bench.server.client().discover().await.unwrap());
     assert!(bench.feeds.synced().await);
     bench.server.mute();
     let start = Instant::now();
@@ -106,8 +106,8 @@ async fn no_owner_counts_as_absent_when_a_restored_store_is_told() {
     let mut bench = bench();
     let meta = json!({ "name": "child", "namespace": "default" });
     let child = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": meta });
-    bench.server.with(|cluster| cluster.put(child));
-    let before = bench.server.with(|cluster| cluster.snapshot());
+    bench.server.as_user(|cluster| cluster.put(child));
+    let before = bench.server.as_user(|cluster| cluster.snapshot());
     bench.feed_graph("ConfigMap").await;
     assert!(bench.feeds.synced().await);
     let owner = OwnerId {
@@ -138,13 +138,13 @@ async fn a_failed_write_stops_the_next_step_but_not_its_own() {
     ];
     for verb in verbs {
         let bench = bench();
-        let stored = |name| bench.server.with(|cluster| cluster.create(json!(account(name))));
+        let stored = |name| bench.server.as_user(|cluster| cluster.create(json!(account(name))));
         let mut accounts: Vec<ServiceAccount> =
             (0..100).map(|name| serde_json::from_value(stored(name)).unwrap()).collect();
         accounts[0].metadata.resource_version = Some("999".to_owned());
         let plan = accounts.into_iter().map(verb).chain([Action::create(account("later"))]).collect();
         assert!(bench.actor.act(plan).await.unwrap_err().is_expected());
-        assert_eq!(bench.server.with(|cluster| cluster.revision()), 100 + 99);
+        assert_eq!(bench.server.as_user(|cluster| cluster.revision()), 100 + 99);
         assert_eq!(bench.server.created("ServiceAccount"), 0);
     }
 }
@@ -152,7 +152,7 @@ async fn a_failed_write_stops_the_next_step_but_not_its_own() {
 #[tokio::test(start_paused = true)]
 async fn lanes_run_at_the_same_time_and_each_starts_its_creates_slowly() {
     let bench = bench();
-    bench.server.with(|cluster| cluster.put(json!(account(3))));
+    bench.server.as_user(|cluster| cluster.put(json!(account(3))));
     let lanes = [0..20, 20..40].map(|names| names.map(account).map(Action::create).collect());
     let gate = bench.server.close_gate().await;
     let mut act = std::pin::pin!(bench.actor.act(vec![Action::apart(lanes)]));
@@ -166,7 +166,7 @@ async fn lanes_run_at_the_same_time_and_each_starts_its_creates_slowly() {
 #[tokio::test(start_paused = true)]
 async fn an_owner_that_orphans_stays_while_a_dependent_still_names_it() {
     let bench = bench();
-    let plan = bench.server.with(|cluster| {
+    let plan = bench.server.as_user(|cluster| {
         let uid = cluster.create(json!(account("owner")))["metadata"]["uid"].take();
         let mut child = json!(account("child"));
         child["metadata"]["ownerReferences"] =
@@ -185,17 +185,17 @@ async fn an_owner_that_orphans_stays_while_a_dependent_still_names_it() {
         plan
     });
     bench.actor.act(plan).await.unwrap_err();
-    assert_eq!(bench.server.with(|cluster| cluster.keys("ServiceAccount").len()), 2);
+    assert_eq!(bench.server.as_user(|cluster| cluster.keys("ServiceAccount").len()), 2);
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_owner_that_was_replaced_while_its_watch_was_down_leaves_the_graph() {
     let mut bench = bench();
-    bench.server.with(|cluster| cluster.put(json!(account("owner"))));
+    bench.server.as_user(|cluster| cluster.put(json!(account("owner"))));
     bench.feed_graph("ServiceAccount").await;
     bench.changes.recv().await;
     bench.server.mute();
-    let replaced = bench.server.with(|cluster| {
+    let replaced = bench.server.as_user(|cluster| {
         cluster.vanish("ServiceAccount", ObjectKey::new("default", "owner"));
         cluster.put(json!(account("owner")));
         cluster.snapshot()

@@ -171,7 +171,7 @@ fn a_controller_that_records_its_work_afterwards_is_caught() {
     use balsa_controller_runtime::reconcile::world::action::Action;
 
     let mut careless = crate::workloads::replicaset::CONTROLLER;
-    careless.plan = |world, key, _| {
+    careless.plan = &|world, key, _| {
         let set = world.replica_sets.find(key).filter(|set| set.metadata.labels.is_none());
         let Some(set) = set else { return Vec::new() };
         let pod = crate::workloads::template::pod_from(&*set, &Default::default());

@@ -35,7 +35,7 @@ struct Bench {
 async fn bench(controller: Controller) -> Bench {
     let server = Server::default();
     let namespace = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "default" } });
-    let namespace = server.with(|cluster| cluster.create(namespace));
+    let namespace = server.as_user(|cluster| cluster.create(namespace));
     let namespace: Arc<Namespace> = Arc::new(serde_json::from_value(namespace).expect("a namespace"));
     let world = Arc::new(World::new(Settings::default()));
     Namespace::table(&world).apply(namespace.clone(), Timestamp::now());
@@ -44,7 +44,7 @@ async fn bench(controller: Controller) -> Bench {
     changes.send(Change::Namespace(Delta { old: None, new: Some(namespace) })).await.expect("there is room");
     drop(changes);
     driver.dispatch(inbox).await;
-    Bench { actor: server.actor(world), server, driver }
+    Bench { actor: server.actor_on(world), server, driver }
 }
 
 impl Bench {
@@ -60,7 +60,9 @@ impl Bench {
     }
 
     async fn has_service_account(&self) {
-        self.server.until("the service account", |cluster| !cluster.keys("ServiceAccount").is_empty()).await;
+        self.server
+            .wait_until("the service account", |cluster| !cluster.keys("ServiceAccount").is_empty())
+            .await;
     }
 }
 
@@ -71,13 +73,18 @@ async fn a_long_queue_leaves_time_for_the_lease() {
         *PLANS.lock() += 1;
         Vec::new()
     }
-    let keys = |_: &World, _: &Change| (0..1000).map(|name| ObjectKey::new("", name.to_string())).collect();
+    fn keys(_: &World, _: &Change) -> Vec<ObjectKey> {
+        (0..1000).map(|name| ObjectKey::new("", name.to_string())).collect()
+    }
     let first_plan = async {
         while *PLANS.lock() == 0 {
             tokio::task::yield_now().await;
         }
     };
-    bench(Controller { name: "many", workers: 1, keys, plan }).await.lead_until(first_plan).await;
+    bench(Controller { name: "many", workers: 1, keys: &keys, plan: &plan })
+        .await
+        .lead_until(first_plan)
+        .await;
     assert!(*PLANS.lock() < 10);
 }
 
@@ -92,7 +99,7 @@ async fn the_key_in_hand_when_leadership_is_lost_is_looked_at_again() {
     };
     bench.lead_until(create_is_on_its_way).await;
     drop(gate);
-    assert!(bench.server.with(|cluster| cluster.keys("ServiceAccount").is_empty()));
+    assert!(bench.server.as_user(|cluster| cluster.keys("ServiceAccount").is_empty()));
     bench.lead_until(bench.has_service_account()).await;
 }
 
@@ -105,7 +112,7 @@ async fn a_panic_is_logged_with_its_key_which_is_looked_at_again() {
     }
     let lines = Lines::default();
     let _listening = tracing::subscriber::set_default(lines.clone());
-    let bench = bench(Controller { plan, ..serviceaccount::CONTROLLER }).await;
+    let bench = bench(Controller { plan: &plan, ..serviceaccount::CONTROLLER }).await;
     bench.lead_until(bench.has_service_account()).await;
     let lines = lines.0.lock().clone();
     // The line itself has the key, for log formats that leave out the fields of spans.
@@ -121,7 +128,7 @@ async fn a_key_that_always_writes_slows_down() {
         let write = Action::Patch { target: Target::of(&*namespace), subresource: "", patch };
         vec![write, Action::LookAgain { after: Duration::ZERO }]
     }
-    let bench = bench(Controller { plan, ..serviceaccount::CONTROLLER }).await;
+    let bench = bench(Controller { plan: &plan, ..serviceaccount::CONTROLLER }).await;
     bench.lead_until(tokio::time::sleep(Duration::from_secs(600))).await;
     let writes = bench.server.writes();
     assert!((200..2000).contains(&writes), "{writes} writes in ten minutes");

@@ -14,6 +14,8 @@ mod whole_test;
 
 use std::path::PathBuf;
 
+use balsa_controller_runtime::reconcile::driver::Controller;
+
 /// Runs every script of `testdata/`. `UPDATE_EXPECT=1` writes what came out into the scripts, and `SCRIPT=job` runs only
 /// those with that word in their name.
 #[test]
@@ -25,7 +27,7 @@ fn scripts() {
     let only = std::env::var("SCRIPT").unwrap_or_default();
     paths.retain(|path| path.file_name().is_some_and(|name| name.to_string_lossy().contains(&only)));
     assert!(!paths.is_empty(), "no scripts in {}", folder.display());
-    let mut idle: Vec<_> = crate::manager::all().iter().map(|controller| controller.name).collect();
+    let mut idle: Vec<_> = all_controllers().iter().map(|controller| controller.name).collect();
     let mut failed = Vec::new();
     for path in paths {
         println!("{}", path.display());
@@ -41,4 +43,12 @@ fn scripts() {
     }
     assert!(failed.is_empty(), "see above for {failed:#?}");
     assert!(idle.is_empty() || !only.is_empty(), "{idle:?} write in no script: add one to testdata/");
+}
+
+fn all_controllers() -> Vec<Controller> {
+    crate::registry::PRESENT
+        .iter()
+        .chain(crate::registry::CLOUD_ENTRIES)
+        .map(|entry| entry.controller)
+        .collect()
 }

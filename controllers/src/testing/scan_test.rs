@@ -98,7 +98,7 @@ impl Bench {
             pod["status"] = json!({ "phase": if number % 2 == 0 { "Running" } else { "Succeeded" } });
             cluster.put(pod);
         }
-        let mut bench = Self { cluster, queues: Queues::new(crate::manager::all()) };
+        let mut bench = Self { cluster, queues: Queues::new(crate::testing::all_controllers()) };
         bench.drain();
         bench
     }
@@ -117,7 +117,7 @@ impl Bench {
     }
 
     fn drain(&mut self) {
-        drain(&mut self.cluster, &mut self.queues, &crate::manager::all());
+        drain(&mut self.cluster, &mut self.queues, &crate::testing::all_controllers());
     }
 }
 

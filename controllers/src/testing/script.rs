@@ -37,7 +37,7 @@ use serde_json::{Value, json};
 use super::crash::settle_with_crashes;
 use super::settle::{Queues, pass};
 use crate::identity::certificates::SigningFlags;
-use crate::run;
+use crate::registry;
 
 /// Where a daemon's pod names its node.
 const PINNED_TO: &str = "/spec/affinity/nodeAffinity/requiredDuringSchedulingIgnoredDuringExecution/\
@@ -52,7 +52,7 @@ struct Session {
 
 /// Runs a script. Returns it with the output that came out, and the controllers that wrote.
 pub fn run(text: &str) -> (String, BTreeSet<&'static str>) {
-    let mut queues = Queues::new(manager::all());
+    let mut queues = Queues::new(crate::testing::all_controllers());
     queues.restart_hurries = text.contains("# A restart forgets the rate limit.");
     let mut session = Session { cluster: Cluster::default(), queues, pods_run: 0, ca: TestCa::new("test") };
     let mut output = String::new();
@@ -197,9 +197,10 @@ impl Session {
 
 fn controllers(names: &str) -> Vec<Controller> {
     let find = |name: &str| {
-        let found = manager::all()
-            .into_iter()
-            .find(|one| run::is_called(one, name) || one.name == format!("{name}-controller"));
+        let found = crate::testing::all_controllers().into_iter().find(|one| {
+            registry::find(name).is_some_and(|entry| entry.controller.name == one.name)
+                || one.name == format!("{name}-controller")
+        });
         found.unwrap_or_else(|| panic!("no controller {name}"))
     };
     names.split(' ').map(find).collect()

@@ -12,13 +12,13 @@ use serde_json::{Value, json};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
-use crate::args::ControllersConfig;
-use crate::run;
+use crate::manager;
+use crate::manager::ManagerConfig;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_deployment_of_thirty_comes_rolls_and_goes() {
     let server = Server::default();
-    server.with(|cluster| {
+    server.as_user(|cluster| {
         cluster.put(json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "default" } }));
         cluster.put(node("n1"));
         cluster.put(node("n2"));
@@ -26,26 +26,26 @@ async fn a_deployment_of_thirty_comes_rolls_and_goes() {
     let shutdown = CancellationToken::new();
     let parts = start(&server, &shutdown).await;
 
-    server.with(|cluster| {
+    server.as_user(|cluster| {
         cluster.put(deployment("web:1"));
         cluster.put(service());
     });
-    server.until("30 pods serve", serves_thirty).await;
-    server.until("the deployment is available", |cluster| available(cluster) == 30).await;
+    server.wait_until("30 pods serve", serves_thirty).await;
+    server.wait_until("the deployment is available", |cluster| available(cluster) == 30).await;
     assert_eq!(server.created("Pod"), 30, "no pod was created twice");
     assert_eq!(pods_on(&server, "n1"), 15, "both nodes carry the same");
-    server.until("the service account", |cluster| cluster.keys("ServiceAccount").len() == 1).await;
+    server.wait_until("the service account", |cluster| cluster.keys("ServiceAccount").len() == 1).await;
 
-    server.with(|cluster| cluster.put(deployment("web:2")));
+    server.as_user(|cluster| cluster.put(deployment("web:2")));
     let web_2 = |pod: &Value| pod["spec"]["containers"][0]["image"] == "web:2";
     server
-        .until("all pods are of the new template", |cluster| {
+        .wait_until("all pods are of the new template", |cluster| {
             let pods: Vec<_> = of_kind(cluster, "Pod").collect();
             pods.len() == 30 && pods.iter().all(|pod| web_2(pod))
         })
         .await;
     server
-        .until("the rollout is told as complete", |cluster| {
+        .wait_until("the rollout is told as complete", |cluster| {
             let deployment = cluster.get("Deployment", &web()).expect("still there");
             let conditions = deployment["status"]["conditions"].as_array().cloned().unwrap_or_default();
             available(cluster) == 30 && conditions.iter().any(|one| one["reason"] == "NewReplicaSetAvailable")
@@ -53,9 +53,9 @@ async fn a_deployment_of_thirty_comes_rolls_and_goes() {
         .await;
     assert_eq!(server.created("Pod"), 60, "no pod was created twice");
 
-    server.with(|cluster| cluster.delete("Deployment", &web(), &Deletion::default()));
+    server.as_user(|cluster| cluster.delete("Deployment", &web(), &Deletion::default()));
     server
-        .until("its sets and pods are gone", |cluster| {
+        .wait_until("its sets and pods are gone", |cluster| {
             cluster.keys("ReplicaSet").is_empty() && cluster.keys("Pod").is_empty()
         })
         .await;
@@ -69,12 +69,12 @@ async fn start(server: &Server, shutdown: &CancellationToken) -> [tokio::task::J
     let client = server.client();
     let unused = ClientConfig::new("", Vec::new(), Credential::Token(String::new()), "test");
     let election = |name: &str| Some(LeaderElection::new("kube-system".to_owned(), name.to_owned()));
-    let controllers = ControllersConfig {
+    let controllers = ManagerConfig {
         client: unused.clone(),
         cluster_name: "test".to_owned(),
         uses_service_accounts: false,
         settings: Settings::default(),
-        controllers: manager::all(),
+        controllers: crate::testing::all_controllers(),
         health: HealthConfig::Off,
         leader_election: election("controllers"),
     };
@@ -140,7 +140,7 @@ fn available(cluster: &Cluster) -> i64 {
 }
 
 fn pods_on(server: &Server, node: &str) -> usize {
-    server.with(|cluster| of_kind(cluster, "Pod").filter(|pod| pod["spec"]["nodeName"] == node).count())
+    server.as_user(|cluster| of_kind(cluster, "Pod").filter(|pod| pod["spec"]["nodeName"] == node).count())
 }
 
 fn of_kind<'a>(cluster: &'a Cluster, kind: &str) -> impl Iterator<Item = &'a Value> {

@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 
 use crate::merge::merge;
 
+#[derive(Clone)]
 pub struct Cluster {
     pub world: Arc<World>,
     /// What the outside says beside objects, by question.

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "only tests use this crate")]
 
+mod compat;
 #[doc(hidden)]
 pub mod fake;
 mod merge;
@@ -9,4 +10,4 @@ mod outside;
 pub mod pki;
 pub mod server;
 
-pub use fake as cluster;
+pub use compat::cluster;

@@ -78,7 +78,8 @@ impl Server {
         Recorder::start(self.client(), "test", Default::default())
     }
 
-    pub fn actor(&self, world: Arc<World>) -> Actor {
+    #[doc(hidden)]
+    pub fn actor_on(&self, world: Arc<World>) -> Actor {
         Actor::new(self.client(), world, self.recorder())
     }
 
@@ -98,7 +99,8 @@ impl Server {
     }
 
     /// Reads or writes the cluster as a user would.
-    pub fn with<T>(&self, user: impl FnOnce(&mut Cluster) -> T) -> T {
+    #[doc(hidden)]
+    pub fn as_user<T>(&self, user: impl FnOnce(&mut Cluster) -> T) -> T {
         self.change(|state| user(&mut state.cluster))
     }
 
@@ -121,7 +123,8 @@ impl Server {
     }
 
     /// Waits until the cluster looks as wanted.
-    pub async fn until(&self, what: &str, wanted: impl Fn(&Cluster) -> bool) {
+    #[doc(hidden)]
+    pub async fn wait_until(&self, what: &str, wanted: impl Fn(&Cluster) -> bool) {
         let mut writes = self.0.writes.subscribe();
         let reached = async {
             while !wanted(&self.0.state.lock().cluster) {

@@ -6,8 +6,9 @@ use std::net::{Ipv4Addr, SocketAddr};
 use anyhow::{Context, Result, anyhow, ensure};
 use balsa_apiserver::pki;
 use balsa_controller_runtime::election::LeaderElection;
+use balsa_controllers::ControllersArgs;
 use balsa_controllers::args::cloud::CloudArgs;
-use balsa_controllers::{ControllersArgs, ControllersConfig};
+use balsa_controllers::manager::ManagerConfig;
 use balsa_nodeagent::config::NodeConfig;
 use balsa_scheduler::{SchedulerArgs, SchedulerConfig};
 use balsa_store::config::parse_urls;
@@ -58,16 +59,16 @@ pub fn apiserver(settings: &Settings) -> Result<balsa_apiserver::Config> {
         .context("settings of the apiserver")
 }
 
-pub fn controllers(settings: &Settings) -> Result<ControllersConfig> {
+pub fn controllers(settings: &Settings) -> Result<ManagerConfig> {
     let args = Line::of(settings, Part::Controllers).parse::<ControllersArgs>()?;
-    let mut config = args.into_config().context("settings of the controllers")?;
+    let mut config = args.load().context("settings of the controllers")?;
     keep_identity(settings, config.leader_election.as_mut());
     Ok(config)
 }
 
-pub fn cloud_controllers(settings: &Settings) -> Result<ControllersConfig> {
+pub fn cloud_controllers(settings: &Settings) -> Result<ManagerConfig> {
     let args = Line::of(settings, Part::Cloud).parse::<CloudArgs>()?;
-    let mut config = args.into_config().context("settings of the cloud controllers")?;
+    let mut config = args.load().context("settings of the cloud controllers")?;
     keep_identity(settings, config.leader_election.as_mut());
     Ok(config)
 }

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use anyhow::Result;
 use balsa_client::Client;
-use balsa_controllers::run_controllers;
+use balsa_controllers::manager::run_controllers;
 use balsa_scheduler::run_scheduler;
 use tokio::sync::{oneshot, watch};
 use tokio_util::sync::CancellationToken;

@@ -56,11 +56,11 @@ impl Sabotage {
 
     pub(super) fn plant(self, mut controller: Controller) -> Controller {
         match (self, controller.name) {
-            (Self::NetworkReused, "node-ipam-controller") => controller.plan = reuse_network,
-            (Self::VolumeUnreserved, "persistentvolume-binder-controller") => controller.plan = take_volume,
-            (Self::OwnerOverlooked, "garbage-collector-controller") => controller.plan = collect_early,
-            (Self::ChangesLost, "job-controller") => controller.keys = |_, _| Vec::new(),
-            (Self::Restless, "persistentvolume-binder-controller") => controller.plan = stamp,
+            (Self::NetworkReused, "node-ipam-controller") => controller.plan = &reuse_network,
+            (Self::VolumeUnreserved, "persistentvolume-binder-controller") => controller.plan = &take_volume,
+            (Self::OwnerOverlooked, "garbage-collector-controller") => controller.plan = &collect_early,
+            (Self::ChangesLost, "job-controller") => controller.keys = &|_, _| Vec::new(),
+            (Self::Restless, "persistentvolume-binder-controller") => controller.plan = &stamp,
             _ => {}
         }
         controller

@@ -39,9 +39,12 @@ pub struct Controller {
     pub name: &'static str,
     /// Keys worked on side by side.
     pub workers: usize,
-    pub keys: fn(&World, &Change) -> Vec<ObjectKey>,
-    pub plan: fn(&World, &ObjectKey, Timestamp) -> Vec<Action>,
+    pub keys: &'static KeysFn,
+    pub plan: &'static PlanFn,
 }
+
+pub type KeysFn = dyn Fn(&World, &Change) -> Vec<ObjectKey> + Sync;
+pub type PlanFn = dyn Fn(&World, &ObjectKey, Timestamp) -> Vec<Action> + Sync;
 
 /// A controller with its queue.
 struct Lane {
@@ -73,9 +76,13 @@ impl Driver {
     /// key once, so they are bounded by the number of objects, and a new leader starts warm.
     pub async fn dispatch(&self, mut changes: mpsc::Receiver<Change>) {
         while let Some(change) = changes.recv().await {
-            for lane in &self.lanes {
-                lane.take_in(&self.world, &change);
-            }
+            self.take_in(&change);
+        }
+    }
+
+    pub(crate) fn take_in(&self, change: &Change) {
+        for lane in &self.lanes {
+            lane.take_in(&self.world, change);
         }
     }
 

@@ -23,7 +23,7 @@ use balsa_controller_runtime::reconcile::world::{Change, World};
 pub use plan::plan;
 
 pub const CONTROLLER: Controller =
-    Controller { name: "garbage-collector-controller", workers: 20, keys, plan };
+    Controller { name: "garbage-collector-controller", workers: 20, keys: &keys, plan: &plan };
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     let Change::Graph(change) = change else { return Vec::new() };

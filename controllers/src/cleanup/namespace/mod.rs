@@ -17,7 +17,8 @@ use balsa_controller_runtime::reconcile::world::{Change, World};
 
 pub use plan::plan;
 
-pub const CONTROLLER: Controller = Controller { name: "namespace-controller", workers: 10, keys, plan };
+pub const CONTROLLER: Controller =
+    Controller { name: "namespace-controller", workers: 10, keys: &keys, plan: &plan };
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     match change {

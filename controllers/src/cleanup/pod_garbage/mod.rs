@@ -16,7 +16,7 @@ use balsa_controller_runtime::reconcile::world::{Change, World};
 pub use plan::plan;
 
 pub const CONTROLLER: Controller =
-    Controller { name: "pod-garbage-collector-controller", workers: 1, keys, plan };
+    Controller { name: "pod-garbage-collector-controller", workers: 1, keys: &keys, plan: &plan };
 
 /// The key of the finished pods. No node's key has a namespace.
 fn finished() -> ObjectKey {

@@ -21,7 +21,7 @@ use k8s_openapi::api::storagemigration::v1beta1::StorageVersionMigration as Migr
 use crate::condition;
 
 pub const CONTROLLER: Controller =
-    Controller { name: "storage-version-migrator-controller", workers: 2, keys, plan };
+    Controller { name: "storage-version-migrator-controller", workers: 2, keys: &keys, plan: &plan };
 
 const RUNNING: &str = "Running";
 const SUCCEEDED: &str = "Succeeded";

@@ -12,7 +12,7 @@ use k8s_openapi::api::apiserverinternal::v1alpha1::{StorageVersion, StorageVersi
 use k8s_openapi::api::coordination::v1::Lease;
 
 pub const CONTROLLER: Controller =
-    Controller { name: "storageversion-garbage-collector-controller", workers: 1, keys, plan };
+    Controller { name: "storageversion-garbage-collector-controller", workers: 1, keys: &keys, plan: &plan };
 
 const ALL_EQUAL: &str = "AllEncodingVersionsEqual";
 

@@ -13,9 +13,9 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 
 pub const SIGNER: Controller =
-    Controller { name: "bootstrap-signer-controller", workers: 1, keys: signer::keys, plan: signer::plan };
+    Controller { name: "bootstrap-signer-controller", workers: 1, keys: &signer::keys, plan: &signer::plan };
 pub const CLEANER: Controller =
-    Controller { name: "token-cleaner-controller", workers: 1, keys: cleaner::keys, plan: cleaner::plan };
+    Controller { name: "token-cleaner-controller", workers: 1, keys: &cleaner::keys, plan: &cleaner::plan };
 
 fn is_token(secret: &Secret) -> bool {
     secret.type_.as_deref() == Some(SECRET_TYPE) && namespace_of(&secret.metadata) == "kube-system"

@@ -28,13 +28,21 @@ pub use self::flags::SigningFlags;
 pub const APPROVER: Controller = Controller {
     name: "certificatesigningrequest-approving-controller",
     workers: 5,
-    keys,
-    plan: approve::plan,
+    keys: &keys,
+    plan: &approve::plan,
 };
-pub const SIGNER: Controller =
-    Controller { name: "certificatesigningrequest-signing-controller", workers: 5, keys, plan: sign::plan };
-pub const CLEANER: Controller =
-    Controller { name: "certificatesigningrequest-cleaner-controller", workers: 1, keys, plan: clean::plan };
+pub const SIGNER: Controller = Controller {
+    name: "certificatesigningrequest-signing-controller",
+    workers: 5,
+    keys: &keys,
+    plan: &sign::plan,
+};
+pub const CLEANER: Controller = Controller {
+    name: "certificatesigningrequest-cleaner-controller",
+    workers: 1,
+    keys: &keys,
+    plan: &clean::plan,
+};
 
 const KUBELET_SERVING: &str = "kubernetes.io/kubelet-serving";
 const KUBELET_CLIENT: &str = "kubernetes.io/kube-apiserver-client-kubelet";

@@ -10,7 +10,7 @@ use balsa_controller_runtime::reconcile::world::{Change, World};
 pub use plan::plan;
 
 pub const CONTROLLER: Controller =
-    Controller { name: "clusterrole-aggregation-controller", workers: 1, keys, plan };
+    Controller { name: "clusterrole-aggregation-controller", workers: 1, keys: &keys, plan: &plan };
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     let Change::ClusterRole(delta) = change else { return Vec::new() };

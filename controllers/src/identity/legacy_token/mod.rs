@@ -25,8 +25,12 @@ use serde_json::json;
 pub use self::references::secret_names;
 use crate::limits::MOUNTED_TOKEN_RECHECK;
 
-pub const CONTROLLER: Controller =
-    Controller { name: "legacy-serviceaccount-token-cleaner-controller", workers: 1, keys, plan };
+pub const CONTROLLER: Controller = Controller {
+    name: "legacy-serviceaccount-token-cleaner-controller",
+    workers: 1,
+    keys: &keys,
+    plan: &plan,
+};
 
 const LAST_USED: &str = "kubernetes.io/legacy-token-last-used";
 const INVALID_SINCE: &str = "kubernetes.io/legacy-token-invalid-since";

@@ -8,7 +8,7 @@ use balsa_controller_runtime::reconcile::world::{Change, World};
 use jiff::Timestamp;
 
 pub const CONTROLLER: Controller =
-    Controller { name: "podcertificaterequest-cleaner-controller", workers: 1, keys, plan };
+    Controller { name: "podcertificaterequest-cleaner-controller", workers: 1, keys: &keys, plan: &plan };
 
 const KEPT_SECONDS: i64 = 15 * 60;
 

@@ -9,7 +9,7 @@ use balsa_controller_runtime::reconcile::world::{Change, World};
 pub use plan::plan;
 
 pub const CONTROLLER: Controller =
-    Controller { name: "root-ca-certificate-publisher-controller", workers: 1, keys, plan };
+    Controller { name: "root-ca-certificate-publisher-controller", workers: 1, keys: &keys, plan: &plan };
 
 /// Keys are namespaces.
 fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {

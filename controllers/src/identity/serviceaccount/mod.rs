@@ -8,7 +8,8 @@ use balsa_controller_runtime::reconcile::world::{Change, World};
 
 pub use plan::plan;
 
-pub const CONTROLLER: Controller = Controller { name: "serviceaccount-controller", workers: 1, keys, plan };
+pub const CONTROLLER: Controller =
+    Controller { name: "serviceaccount-controller", workers: 1, keys: &keys, plan: &plan };
 
 /// Keys are namespaces.
 fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {

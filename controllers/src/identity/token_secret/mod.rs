@@ -12,7 +12,7 @@ use balsa_controller_runtime::reconcile::world::{Change, World};
 use k8s_openapi::api::core::v1::Secret;
 
 pub const CONTROLLER: Controller =
-    Controller { name: "serviceaccount-token-controller", workers: 5, keys, plan: plan::plan };
+    Controller { name: "serviceaccount-token-controller", workers: 5, keys: &keys, plan: &plan::plan };
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     let key = |secret: &Secret| {

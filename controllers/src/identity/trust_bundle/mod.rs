@@ -14,8 +14,8 @@ use k8s_openapi::api::certificates::v1beta1::{ClusterTrustBundle, ClusterTrustBu
 pub const CONTROLLER: Controller = Controller {
     name: "kube-apiserver-serving-clustertrustbundle-publisher-controller",
     workers: 1,
-    keys,
-    plan,
+    keys: &keys,
+    plan: &plan,
 };
 
 const SIGNER: &str = "kubernetes.io/kube-apiserver-serving";

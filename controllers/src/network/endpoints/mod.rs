@@ -13,7 +13,8 @@ use super::endpointslice::service_key;
 pub use components::COMPONENTS_MANAGER;
 pub use plan::plan;
 
-pub const CONTROLLER: Controller = Controller { name: "endpoints-controller", workers: 5, keys, plan };
+pub const CONTROLLER: Controller =
+    Controller { name: "endpoints-controller", workers: 5, keys: &keys, plan: &plan };
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     match change {

@@ -18,7 +18,8 @@ use super::endpoint_ports::services_of;
 pub use desired::{Group, slice_ports};
 pub use plan::{is_of, plan};
 
-pub const CONTROLLER: Controller = Controller { name: "endpointslice-controller", workers: 5, keys, plan };
+pub const CONTROLLER: Controller =
+    Controller { name: "endpointslice-controller", workers: 5, keys: &keys, plan: &plan };
 
 pub const SERVICE_NAME: &str = "kubernetes.io/service-name";
 pub const MANAGED_BY: &str = "endpointslice.kubernetes.io/managed-by";

@@ -13,7 +13,7 @@ use balsa_controller_runtime::reconcile::world::{Change, World};
 pub use plan::plan;
 
 pub const CONTROLLER: Controller =
-    Controller { name: "endpointslice-mirroring-controller", workers: 5, keys, plan };
+    Controller { name: "endpointslice-mirroring-controller", workers: 5, keys: &keys, plan: &plan };
 
 const MANAGER: &str = "endpointslicemirroring-controller.k8s.io";
 

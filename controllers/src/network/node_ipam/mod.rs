@@ -17,7 +17,8 @@ use k8s_openapi::api::core::v1::Node;
 
 pub use plan::plan;
 
-pub const CONTROLLER: Controller = Controller { name: "node-ipam-controller", workers: 1, keys, plan };
+pub const CONTROLLER: Controller =
+    Controller { name: "node-ipam-controller", workers: 1, keys: &keys, plan: &plan };
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     let Change::Node(delta) = change else { return Vec::new() };

@@ -15,7 +15,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use crate::condition;
 use crate::finalizer::{adopted, released, waits};
 
-pub const CONTROLLER: Controller = Controller { name: "service-cidr-controller", workers: 1, keys, plan };
+pub const CONTROLLER: Controller =
+    Controller { name: "service-cidr-controller", workers: 1, keys: &keys, plan: &plan };
 
 const FINALIZER: &str = "networking.k8s.io/service-cidr-finalizer";
 /// Within this time every apiserver has seen the deletion and stopped allocating (stock: the same).

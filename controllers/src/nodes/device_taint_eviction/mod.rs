@@ -20,7 +20,7 @@ use k8s_openapi::api::resource::v1::ResourceClaim;
 use self::taints::{claims_of, pods_of, rules, selected};
 
 pub const CONTROLLER: Controller =
-    Controller { name: "device-taint-eviction-controller", workers: 8, keys, plan };
+    Controller { name: "device-taint-eviction-controller", workers: 8, keys: &keys, plan: &plan };
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     match change {

@@ -19,7 +19,8 @@ use k8s_openapi::api::core::v1::Node;
 
 pub use plan::plan;
 
-pub const CONTROLLER: Controller = Controller { name: "node-lifecycle-controller", workers: 4, keys, plan };
+pub const CONTROLLER: Controller =
+    Controller { name: "node-lifecycle-controller", workers: 4, keys: &keys, plan: &plan };
 
 /// Keys are nodes. A lease wakes its node only when the node counts as silent; otherwise the time set for its silence does.
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {

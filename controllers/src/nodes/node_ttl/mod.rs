@@ -11,7 +11,8 @@ use balsa_controller_runtime::target::Target;
 use jiff::Timestamp;
 use serde_json::json;
 
-pub const CONTROLLER: Controller = Controller { name: "ttl-controller", workers: 5, keys, plan };
+pub const CONTROLLER: Controller =
+    Controller { name: "ttl-controller", workers: 5, keys: &keys, plan: &plan };
 
 const TTL: &str = "node.alpha.kubernetes.io/ttl";
 

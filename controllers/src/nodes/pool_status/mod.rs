@@ -13,7 +13,7 @@ use k8s_openapi::api::resource::v1alpha3::{ResourcePoolStatusRequest, ResourcePo
 use crate::condition;
 
 pub const CONTROLLER: Controller =
-    Controller { name: "resourcepoolstatusrequest-controller", workers: 1, keys, plan };
+    Controller { name: "resourcepoolstatusrequest-controller", workers: 1, keys: &keys, plan: &plan };
 
 const ANSWER_KEPT_SECONDS: i64 = 3600;
 /// A driver gets this long to publish the missing slices of a pool, since an answer cannot be corrected.

@@ -12,7 +12,8 @@ use k8s_openapi::api::core::v1::Node;
 
 pub use plan::plan;
 
-pub const CONTROLLER: Controller = Controller { name: "taint-eviction-controller", workers: 8, keys, plan };
+pub const CONTROLLER: Controller =
+    Controller { name: "taint-eviction-controller", workers: 8, keys: &keys, plan: &plan };
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     match change {

@@ -26,7 +26,8 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 
 pub use plan::plan;
 
-pub const CONTROLLER: Controller = Controller { name: "disruption-controller", workers: 1, keys, plan };
+pub const CONTROLLER: Controller =
+    Controller { name: "disruption-controller", workers: 1, keys: &keys, plan: &plan };
 
 /// Keys are budgets, and pods that were spared ([`spared`]).
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {

@@ -12,7 +12,7 @@ use balsa_controller_runtime::reconcile::world::{Change, World};
 use jiff::Timestamp;
 
 pub const CONTROLLER: Controller =
-    Controller { name: "validatingadmissionpolicy-status-controller", workers: 5, keys, plan };
+    Controller { name: "validatingadmissionpolicy-status-controller", workers: 5, keys: &keys, plan: &plan };
 
 fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
     let Change::ValidatingAdmissionPolicy(delta) = change else { return Vec::new() };

@@ -15,11 +15,11 @@ use balsa_controller_runtime::pod::is_terminated;
 use balsa_controller_runtime::reconcile::driver::Controller;
 use balsa_controller_runtime::reconcile::world::{Change, Delta, World};
 use k8s_openapi::api::core::v1::{Pod, ResourceQuota, ResourceRequirements};
-use k8s_openapi::api::resource::v1::DeviceClass;
 
 pub use plan::plan;
 
-pub const CONTROLLER: Controller = Controller { name: "resourcequota-controller", workers: 5, keys, plan };
+pub const CONTROLLER: Controller =
+    Controller { name: "resourcequota-controller", workers: 5, keys: &keys, plan: &plan };
 
 /// Keys are quotas. What is created was added by the apiserver already, so only what goes or shrinks wakes them.
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
@@ -40,7 +40,7 @@ fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
         Change::PersistentVolumeClaim(delta) if delta.old.is_some() => all_of(world, delta),
         Change::ResourceClaim(delta) if delta.new.is_none() => all_of(world, delta),
         // The class decides which extended resource its claims count towards.
-        Change::Graph(change) if change.is::<DeviceClass>() => world.resource_quotas.keys(),
+        Change::DeviceClass(_) => world.resource_quotas.keys(),
         Change::Graph(change) if change.removed => quotas_of(world, &change.vertex.key.namespace),
         // The graph follows a new kind a moment after it is served, and a count in between has missed its objects.
         Change::Graph(change) if change.old.is_none() && change.vertex.kind.group.contains('.') => {

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use balsa_client::{ObjectKey, Resource};
 use balsa_controller_runtime::object::time_until;
+use balsa_controller_runtime::reconcile::world::World;
 use balsa_controller_runtime::reconcile::world::action::Action;
-use balsa_controller_runtime::reconcile::world::{Tabled, World};
 use balsa_machinery::Quantity as Amount;
 use balsa_machinery::json::{entries, items};
 use balsa_machinery::quota::{
@@ -15,7 +15,6 @@ use balsa_machinery::quota::{
 };
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ResourceQuota, ResourceQuotaStatus};
-use k8s_openapi::api::resource::v1::DeviceClass;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde_json::Value;
 
@@ -88,7 +87,7 @@ fn used_by_others(world: &World, key: &ObjectKey, quota: &Value, now: Timestamp)
 
 /// What resource claims use of the extended resources that pods request too. A quota with scopes counts no claims.
 fn extended_by_claims(world: &World, namespace: &str, quota: &Value, now: Timestamp) -> Amounts {
-    let extended = ExtendedResources::of(all(DeviceClass::table(world).list()));
+    let extended = ExtendedResources::of(all(world.device_classes.list()));
     let scopes = ["/spec/scopes", "/spec/scopeSelector/matchExpressions"];
     if scopes.iter().any(|list| !items(quota, list).is_empty())
         || !entries(quota, "/spec/hard").any(|(name, _)| extended.has(name))

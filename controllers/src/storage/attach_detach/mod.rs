@@ -19,8 +19,12 @@ use balsa_controller_runtime::volume::reservation;
 use k8s_openapi::api::core::v1::Node;
 
 /// With one worker, a plan sees every attachment that earlier plans made, so an exclusive volume gets only one.
-pub const CONTROLLER: Controller =
-    Controller { name: "persistentvolume-attach-detach-controller", workers: 1, keys, plan: plan::plan };
+pub const CONTROLLER: Controller = Controller {
+    name: "persistentvolume-attach-detach-controller",
+    workers: 1,
+    keys: &keys,
+    plan: &plan::plan,
+};
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     let nodes = match change {

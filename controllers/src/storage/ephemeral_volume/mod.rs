@@ -11,7 +11,8 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, PersistentVolumeClaimTemplate, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
-pub const CONTROLLER: Controller = Controller { name: "ephemeral-volume-controller", workers: 5, keys, plan };
+pub const CONTROLLER: Controller =
+    Controller { name: "ephemeral-volume-controller", workers: 5, keys: &keys, plan: &plan };
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     match change {

@@ -22,7 +22,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pool::Pool;
 
 pub const CONTROLLER: Controller =
-    Controller { name: "local-volume-provisioner-controller", workers: 2, keys, plan };
+    Controller { name: "local-volume-provisioner-controller", workers: 2, keys: &keys, plan: &plan };
 
 const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 /// Keeps a volume until its data is reclaimed, also when the volume is deleted before its claim.

@@ -25,7 +25,8 @@ use self::conflict::{Conflict, conflicts};
 use self::mounts::mounts;
 use crate::limits::SELINUX_CONFLICTS_OF_POD;
 
-pub const CONTROLLER: Controller = Controller { name: "selinux-warning-controller", workers: 1, keys, plan };
+pub const CONTROLLER: Controller =
+    Controller { name: "selinux-warning-controller", workers: 1, keys: &keys, plan: &plan };
 
 /// The findings about a pod that have had their events.
 #[derive(Default, PartialEq)]
@@ -45,7 +46,7 @@ pub fn export_metric(world: &Arc<World>, running: &[Controller]) {
     }
 }
 
-fn series(world: &World) -> Vec<Labels> {
+pub(crate) fn series(world: &World) -> Vec<Labels> {
     let reports: Vec<_> =
         world.pods.list().iter().filter_map(|pod| world.memory.recall::<Reported>(&**pod)).collect();
     reports.iter().flat_map(|reported| &reported.conflicts).map(Conflict::labels).collect()

@@ -19,7 +19,7 @@ use jiff::Timestamp;
 
 /// Several workers would choose the same volume and then conflict.
 pub const CONTROLLER: Controller =
-    Controller { name: "persistentvolume-binder-controller", workers: 1, keys, plan };
+    Controller { name: "persistentvolume-binder-controller", workers: 1, keys: &keys, plan: &plan };
 
 const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";
 const BOUND_BY_CONTROLLER: &str = "pv.kubernetes.io/bound-by-controller";

@@ -12,7 +12,7 @@ use jiff::Timestamp;
 use super::bound_volume;
 
 pub const CONTROLLER: Controller =
-    Controller { name: "persistentvolume-expander-controller", workers: 1, keys, plan };
+    Controller { name: "persistentvolume-expander-controller", workers: 1, keys: &keys, plan: &plan };
 
 /// The size in bytes that the last event was about.
 struct Reported(i64);

@@ -20,18 +20,18 @@ use balsa_controller_runtime::reconcile::driver::Controller;
 pub const CLAIMS: Controller = Controller {
     name: "persistentvolumeclaim-protection-controller",
     workers: 1,
-    keys: claim::keys,
-    plan: claim::plan,
+    keys: &claim::keys,
+    plan: &claim::plan,
 };
 pub const VOLUMES: Controller = Controller {
     name: "persistentvolume-protection-controller",
     workers: 1,
-    keys: volume::keys,
-    plan: volume::plan,
+    keys: &volume::keys,
+    plan: &volume::plan,
 };
 pub const ATTRIBUTES_CLASSES: Controller = Controller {
     name: "volumeattributesclass-protection-controller",
     workers: 1,
-    keys: attributes_class::keys,
-    plan: attributes_class::plan,
+    keys: &attributes_class::keys,
+    plan: &attributes_class::plan,
 };

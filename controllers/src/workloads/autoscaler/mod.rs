@@ -20,7 +20,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::autoscaling::v2::HorizontalPodAutoscalerSpec;
 
 pub const CONTROLLER: Controller =
-    Controller { name: "horizontal-pod-autoscaler-controller", workers: 5, keys, plan };
+    Controller { name: "horizontal-pod-autoscaler-controller", workers: 5, keys: &keys, plan: &plan };
 
 /// When the next round is due, unless the spec changes before.
 struct NextRound {

@@ -16,7 +16,8 @@ use k8s_openapi::api::batch::v1::CronJob;
 
 pub use plan::plan;
 
-pub const CONTROLLER: Controller = Controller { name: "cronjob-controller", workers: 5, keys, plan };
+pub const CONTROLLER: Controller =
+    Controller { name: "cronjob-controller", workers: 5, keys: &keys, plan: &plan };
 
 fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
     match change {

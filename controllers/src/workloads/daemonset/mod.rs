@@ -19,7 +19,8 @@ use k8s_openapi::api::core::v1::Node;
 use super::claim::claimants;
 pub use plan::plan;
 
-pub const CONTROLLER: Controller = Controller { name: "daemonset-controller", workers: 2, keys, plan };
+pub const CONTROLLER: Controller =
+    Controller { name: "daemonset-controller", workers: 2, keys: &keys, plan: &plan };
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     match change {

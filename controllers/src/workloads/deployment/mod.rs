@@ -32,7 +32,8 @@ use super::claim::claimants;
 pub use new_set::template_hash;
 pub use plan::plan;
 
-pub const CONTROLLER: Controller = Controller { name: "deployment-controller", workers: 5, keys, plan };
+pub const CONTROLLER: Controller =
+    Controller { name: "deployment-controller", workers: 5, keys: &keys, plan: &plan };
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     match change {

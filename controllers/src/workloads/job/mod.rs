@@ -29,7 +29,8 @@ use super::claim::claimants;
 pub use plan::plan;
 pub use verdict::{COMPLETE, ended};
 
-pub const CONTROLLER: Controller = Controller { name: "job-controller", workers: 5, keys, plan };
+pub const CONTROLLER: Controller =
+    Controller { name: "job-controller", workers: 5, keys: &keys, plan: &plan };
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     match change {

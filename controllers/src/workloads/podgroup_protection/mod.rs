@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use crate::finalizer::{released, waits};
 
 pub const CONTROLLER: Controller =
-    Controller { name: "podgroup-protection-controller", workers: 1, keys, plan };
+    Controller { name: "podgroup-protection-controller", workers: 1, keys: &keys, plan: &plan };
 
 const FINALIZER: &str = "scheduling.k8s.io/podgroup-protection";
 

@@ -25,23 +25,23 @@ pub use status::{REPLICA_FAILURE, nonzero};
 pub const CONTROLLER: Controller = Controller {
     name: "replicaset-controller",
     workers: 5,
-    keys: |world, change| match change {
+    keys: &|world, change| match change {
         Change::ReplicaSet(delta) => of_set(world, delta),
         Change::Pod(delta) => of_pod::<ReplicaSet>(world, delta),
         _ => Vec::new(),
     },
-    plan: plan::<ReplicaSet>,
+    plan: &plan::<ReplicaSet>,
 };
 
 pub const REPLICATION_CONTROLLER: Controller = Controller {
     name: "replicationcontroller-controller",
     workers: 5,
-    keys: |world, change| match change {
+    keys: &|world, change| match change {
         Change::ReplicationController(delta) => of_set(world, delta),
         Change::Pod(delta) => of_pod::<ReplicationController>(world, delta),
         _ => Vec::new(),
     },
-    plan: plan::<ReplicationController>,
+    plan: &plan::<ReplicationController>,
 };
 
 fn of_set<K: PodSet>(world: &World, delta: &Delta<K>) -> Vec<ObjectKey> {

@@ -19,7 +19,8 @@ use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use super::claim::claimants;
 pub use plan::plan;
 
-pub const CONTROLLER: Controller = Controller { name: "statefulset-controller", workers: 5, keys, plan };
+pub const CONTROLLER: Controller =
+    Controller { name: "statefulset-controller", workers: 5, keys: &keys, plan: &plan };
 
 fn keys(world: &World, change: &Change) -> Vec<ObjectKey> {
     match change {

@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use super::job::ended;
 
 pub const CONTROLLER: Controller =
-    Controller { name: "ttl-after-finished-controller", workers: 5, keys, plan };
+    Controller { name: "ttl-after-finished-controller", workers: 5, keys: &keys, plan: &plan };
 
 fn keys(_: &World, change: &Change) -> Vec<ObjectKey> {
     match change {

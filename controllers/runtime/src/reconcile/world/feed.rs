@@ -4,21 +4,21 @@
 
 use std::sync::Arc;
 
-use balsa_client::{Client, Event, PartialObject, Reflector, ResourceType, Scope};
+use balsa_client::{Client, Event, PartialObject, Reflector, Resource, ResourceType, Scope};
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::graph::{GraphChange, Vertex};
-use super::table_feed::{Delivery, TableOf, feed_table};
-use super::{Change, Tabled, World};
+use super::table_feed::{AnyTable, Delivery, Sink, feed_table};
+use super::{Change, Listener, World};
 use crate::promoted;
 use crate::target::{KindRef, kind_of};
 
 /// Starts feeds and remembers which have not shown everything yet.
 pub struct Feeds {
     client: Client,
-    world: Arc<World>,
-    changes: mpsc::Sender<Change>,
+    pub(super) world: Arc<World>,
+    changes: Arc<dyn Listener>,
     shutdown: CancellationToken,
     unsynced: Vec<oneshot::Receiver<()>>,
     definitions_changed: Arc<Notify>,
@@ -28,11 +28,18 @@ impl Feeds {
     pub fn new(
         client: Client,
         world: Arc<World>,
-        changes: mpsc::Sender<Change>,
+        changes: impl Listener,
         shutdown: CancellationToken,
     ) -> Self {
         let definitions_changed = Arc::new(Notify::new());
-        Self { client, world, changes, shutdown, unsynced: Vec::new(), definitions_changed }
+        Self {
+            client,
+            world,
+            changes: Arc::new(changes),
+            shutdown,
+            unsynced: Vec::new(),
+            definitions_changed,
+        }
     }
 
     /// Rung when a kind may have come or gone.
@@ -41,40 +48,42 @@ impl Feeds {
     }
 
     /// Feeds the table of `K`.
-    pub fn table<K: Tabled>(&mut self) {
-        self.table_in::<K>(promoted::version::<K>());
+    pub(crate) fn table<K: Resource>(&mut self, sink: Sink<K>) {
+        self.table_in(sink, promoted::version::<K>());
     }
 
-    fn table_in<K: Tabled>(&mut self, version: &str) {
-        K::scopes().into_iter().for_each(|scope| self.part::<K>(scope, version));
+    fn table_in<K: Resource>(&mut self, sink: Sink<K>, version: &str) {
+        let sink = Arc::new(sink);
+        for scope in &sink.scopes {
+            if scope.namespace.is_empty() && scope.field_selector.is_empty() {
+                sink.table.mark_whole();
+            }
+            let target = sink.clone();
+            let reflector = Reflector::digesting(self.client.clone(), scope.clone(), move |object| {
+                Delivery::of(&target, object)
+            });
+            self.start(reflector.in_version(version), Box::new(sink.clone()));
+        }
     }
 
     /// The same, but a kind that the server has switched off is not waited for. Its feed keeps asking only if the kind is stable.
-    pub fn table_if_served<K: Tabled>(&mut self, served: &[ResourceType]) {
+    pub(crate) fn table_if_served<K: Resource>(&mut self, sink: Sink<K>, served: &[ResourceType]) {
         if let Some(version) = promoted::served_version::<K>(served) {
-            return self.table_in::<K>(version);
+            return self.table_in(sink, version);
         }
         let is_stable = !K::VERSION.contains("alpha") && !K::VERSION.contains("beta");
         // Discovery names a kind in its preferred version only. A stable one is served beside that.
         if is_stable && served.iter().any(|ty| ty.group == K::GROUP && ty.kind == K::KIND) {
-            return self.table::<K>();
+            return self.table(sink);
         }
         if is_stable {
             let awaited = self.unsynced.len();
-            self.table::<K>();
+            self.table(sink);
             self.unsynced.truncate(awaited);
         }
     }
 
-    fn part<K: Tabled>(&mut self, scope: Scope, version: &str) {
-        if scope.namespace.is_empty() && scope.field_selector.is_empty() {
-            K::table(&self.world).mark_whole();
-        }
-        let reflector = Reflector::digesting(self.client.clone(), scope, Delivery::of::<K>);
-        self.start(reflector.in_version(version), |world| K::table(world));
-    }
-
-    fn start(&mut self, mut reflector: Reflector<Delivery>, table: TableOf) {
+    fn start(&mut self, mut reflector: Reflector<Delivery>, table: Box<dyn AnyTable>) {
         let events = reflector.subscribe();
         let (synced, on_synced) = oneshot::channel();
         self.unsynced.push(on_synced);
@@ -119,7 +128,7 @@ impl Feeds {
 struct GraphFeed {
     world: Arc<World>,
     kind: Arc<KindRef>,
-    changes: mpsc::Sender<Change>,
+    changes: Arc<dyn Listener>,
     /// Present for kinds whose objects define kinds.
     bell: Option<Arc<Notify>>,
 }
@@ -132,7 +141,7 @@ impl GraphFeed {
                 Event::Applied { old, new } => {
                     // A list shows an object that was deleted and created again as one change.
                     if let Some(old) = old.filter(|old| old.uid != new.uid)
-                        && self.changes.send(Change::Graph(self.deleted(old))).await.is_err()
+                        && !self.changes.tell(Change::Graph(self.deleted(old))).await
                     {
                         return;
                     }
@@ -154,7 +163,7 @@ impl GraphFeed {
             if let Some(bell) = &self.bell {
                 bell.notify_one();
             }
-            if self.changes.send(Change::Graph(change)).await.is_err() {
+            if !self.changes.tell(Change::Graph(change)).await {
                 return;
             }
         }
@@ -164,7 +173,7 @@ impl GraphFeed {
     async fn withdraw(&self) {
         for vertex in self.world.graph.fed_as(&self.kind) {
             let old = self.world.graph.remove(&vertex.uid);
-            if self.changes.send(Change::Graph(GraphChange { vertex, old, removed: true })).await.is_err() {
+            if !self.changes.tell(Change::Graph(GraphChange { vertex, old, removed: true })).await {
                 return;
             }
         }

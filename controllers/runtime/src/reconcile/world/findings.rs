@@ -4,6 +4,7 @@
 //! remembered for a while, the content of a namespace until the namespace is gone.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -13,8 +14,11 @@ use super::action::Note;
 use crate::limits::{NOTES_REMEMBERED, OWNERS_OF_ONE_UID, OWNERS_REMEMBERED};
 use crate::target::OwnerId;
 
+#[derive(Clone, Default)]
+pub struct Findings(Arc<Shared>);
+
 #[derive(Default)]
-pub struct Findings {
+struct Shared {
     /// By uid; more than one where references to the same uid name different owners.
     owners: RwLock<HashMap<String, Vec<(OwnerId, OwnerFinding)>>>,
     /// Uid of the object and reason, for what is told once.
@@ -103,12 +107,12 @@ impl NamespaceContent {
 
 impl Findings {
     pub fn owner(&self, owner: &OwnerId) -> Option<OwnerFinding> {
-        let owners = self.owners.read();
+        let owners = self.0.owners.read();
         owners.get(&owner.uid)?.iter().find(|(known, _)| known == owner).map(|(_, finding)| *finding)
     }
 
     pub fn set_owner(&self, owner: &OwnerId, finding: OwnerFinding) {
-        let mut owners = self.owners.write();
+        let mut owners = self.0.owners.write();
         if owners.len() >= OWNERS_REMEMBERED {
             // Forgetting costs one live request each, no more.
             owners.clear();
@@ -124,22 +128,22 @@ impl Findings {
     /// A watch says that the owner is gone. That is a reason to ask, not to delete: a watch that begins anew also says so of
     /// what a server left out by mistake.
     pub fn forget_owner(&self, uid: &str) {
-        if !self.owners.read().is_empty() {
-            self.owners.write().remove(uid);
+        if !self.0.owners.read().is_empty() {
+            self.0.owners.write().remove(uid);
         }
     }
 
     pub fn forget_owners(&self) {
-        self.owners.write().clear();
+        self.0.owners.write().clear();
     }
 
     /// Whether this was told of the object already. May forget, at the cost of telling it again.
     pub fn was_noted(&self, uid: &str, reason: &str) -> bool {
-        self.notes.read().contains(&(uid.to_owned(), reason.to_owned()))
+        self.0.notes.read().contains(&(uid.to_owned(), reason.to_owned()))
     }
 
     pub fn remember_note(&self, note: &Note) {
-        let mut notes = self.notes.write();
+        let mut notes = self.0.notes.write();
         if notes.len() >= NOTES_REMEMBERED {
             notes.clear();
         }
@@ -147,39 +151,39 @@ impl Findings {
     }
 
     pub fn node(&self, name: &str) -> Option<Existence> {
-        self.nodes.read().get(name).copied()
+        self.0.nodes.read().get(name).copied()
     }
 
     pub fn set_node(&self, name: &str, finding: Existence) {
-        self.nodes.write().insert(name.to_owned(), finding);
+        self.0.nodes.write().insert(name.to_owned(), finding);
     }
 
     pub fn forget_node(&self, name: &str) {
-        self.nodes.write().remove(name);
+        self.0.nodes.write().remove(name);
     }
 
     pub fn claim_use(&self, uid: &str) -> Option<Existence> {
-        self.claim_uses.read().get(uid).copied()
+        self.0.claim_uses.read().get(uid).copied()
     }
 
     pub fn set_claim_use(&self, uid: &str, finding: Existence) {
-        self.claim_uses.write().insert(uid.to_owned(), finding);
+        self.0.claim_uses.write().insert(uid.to_owned(), finding);
     }
 
     pub fn forget_claim_use(&self, uid: &str) {
-        self.claim_uses.write().remove(uid);
+        self.0.claim_uses.write().remove(uid);
     }
 
     pub fn disruption(&self) -> Disruption {
-        self.disruption.read().clone()
+        self.0.disruption.read().clone()
     }
 
     /// Whether it differs from before.
     pub fn set_disruption(&self, disruption: Disruption) -> bool {
         // Where nobody is evicted now, turns come due unused; the nodes must not lose their pods all at once afterwards.
         let is_halted = |zone: &str| disruption.is_total || disruption.pauses.get(zone) == Some(&None);
-        self.turns.write().retain(|_, turn| !is_halted(&turn.zone));
-        let mut known = self.disruption.write();
+        self.0.turns.write().retain(|_, turn| !is_halted(&turn.zone));
+        let mut known = self.0.disruption.write();
         let changed = *known != disruption;
         *known = disruption;
         changed
@@ -187,12 +191,12 @@ impl Findings {
 
     /// The turn of a node in a zone with this pause.
     pub fn turn(&self, uid: &str, pause: Duration, now: Timestamp) -> Option<Timestamp> {
-        self.turns.read().get(uid).filter(|turn| turn.holds(pause, now)).map(|turn| turn.at)
+        self.0.turns.read().get(uid).filter(|turn| turn.holds(pause, now)).map(|turn| turn.at)
     }
 
     /// Gives the next free turn of the zone.
     pub fn give_turn(&self, zone: &str, uid: &str, pause: Duration, now: Timestamp) {
-        let mut turns = self.turns.write();
+        let mut turns = self.0.turns.write();
         let others = turns.iter().filter(|(other, turn)| *other != uid && turn.zone == zone);
         let last = others.filter(|(_, turn)| turn.holds(pause, now)).map(|(_, turn)| turn.at).max();
         let free = last.map_or(now, |last| last.saturating_add(pause).unwrap_or(Timestamp::MAX));
@@ -200,55 +204,55 @@ impl Findings {
     }
 
     pub fn forget_turn(&self, uid: &str) {
-        self.turns.write().remove(uid);
+        self.0.turns.write().remove(uid);
     }
 
     pub fn scale(&self, owner_uid: &str) -> Option<ScaleFinding> {
-        self.scales.read().get(owner_uid).cloned()
+        self.0.scales.read().get(owner_uid).cloned()
     }
 
     pub fn set_scale(&self, owner_uid: &str, finding: ScaleFinding) {
-        self.scales.write().insert(owner_uid.to_owned(), finding);
+        self.0.scales.write().insert(owner_uid.to_owned(), finding);
     }
 
     pub fn forget_scale(&self, owner_uid: &str) {
-        if !self.scales.read().is_empty() {
-            self.scales.write().remove(owner_uid);
+        if !self.0.scales.read().is_empty() {
+            self.0.scales.write().remove(owner_uid);
         }
     }
 
     /// Why the last create for this owner failed, if it did.
     pub fn create_failure(&self, owner_uid: &str) -> Option<String> {
-        self.creates.read().get(owner_uid).cloned()
+        self.0.creates.read().get(owner_uid).cloned()
     }
 
     pub fn set_create_failure(&self, owner_uid: &str, message: Option<String>) {
         match message {
-            Some(message) => drop(self.creates.write().insert(owner_uid.to_owned(), message)),
-            None if self.creates.read().is_empty() => {}
-            None => drop(self.creates.write().remove(owner_uid)),
+            Some(message) => drop(self.0.creates.write().insert(owner_uid.to_owned(), message)),
+            None if self.0.creates.read().is_empty() => {}
+            None => drop(self.0.creates.write().remove(owner_uid)),
         }
     }
 
     pub fn namespace(&self, uid: &str) -> Option<NamespaceContent> {
-        self.namespaces.read().get(uid).cloned()
+        self.0.namespaces.read().get(uid).cloned()
     }
 
     pub fn set_namespace(&self, uid: &str, content: NamespaceContent) {
-        self.namespaces.write().insert(uid.to_owned(), content);
+        self.0.namespaces.write().insert(uid.to_owned(), content);
     }
 
     /// When something was last seen to go from a terminating namespace.
     pub fn namespace_sign(&self, uid: &str) -> Option<Timestamp> {
-        self.namespace_signs.read().get(uid).copied()
+        self.0.namespace_signs.read().get(uid).copied()
     }
 
     pub fn sign_namespace(&self, uid: &str, at: Timestamp) {
-        self.namespace_signs.write().insert(uid.to_owned(), at);
+        self.0.namespace_signs.write().insert(uid.to_owned(), at);
     }
 
     pub fn forget_namespace(&self, uid: &str) {
-        self.namespaces.write().remove(uid);
-        self.namespace_signs.write().remove(uid);
+        self.0.namespaces.write().remove(uid);
+        self.0.namespace_signs.write().remove(uid);
     }
 }

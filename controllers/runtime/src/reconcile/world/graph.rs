@@ -4,7 +4,6 @@
 //! An edge may point to a uid that is not in the graph: an owner not seen yet, or gone.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use balsa_client::{ObjectKey, Resource};
@@ -17,11 +16,9 @@ use crate::target::{KindRef, Target};
 pub const FOREGROUND_FINALIZER: &str = "foregroundDeletion";
 pub const ORPHAN_FINALIZER: &str = "orphan";
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Graph {
-    vertices: RwLock<Vertices>,
-    /// Kept here because `World` cannot gain a field. The wrapper keeps `Graph` unwind-safe, as it was released.
-    pub(super) extra_tables: AssertUnwindSafe<super::ExtraTables>,
+    vertices: Arc<RwLock<Vertices>>,
 }
 
 #[derive(Default)]
@@ -55,12 +52,6 @@ pub struct GraphChange {
 }
 
 impl GraphChange {
-    /// Says that `object` changed in its table. The graph's own feed reports creation, removal and new owners.
-    pub(super) fn touched(object: &impl Resource) -> Self {
-        let vertex = Arc::new(Vertex::new(Arc::new(Target::of(object).kind), object.metadata()));
-        Self { old: Some(vertex.clone()), vertex, removed: false }
-    }
-
     /// Whether the object is of kind `K`.
     pub fn is<K: Resource>(&self) -> bool {
         self.vertex.kind.kind == K::KIND && self.vertex.kind.group == K::GROUP

@@ -13,8 +13,8 @@ use crate::object::uid_of;
 
 pub type Remembered = Arc<dyn Any + Send + Sync>;
 
-#[derive(Default)]
-pub struct Memory(RwLock<HashMap<String, Vec<Remembered>>>);
+#[derive(Clone, Default)]
+pub struct Memory(Arc<RwLock<HashMap<String, Vec<Remembered>>>>);
 
 impl Memory {
     pub fn recall<T: Any + Send + Sync>(&self, object: &impl Resource) -> Option<Arc<T>> {

@@ -20,8 +20,8 @@ pub mod reads;
 mod rows;
 pub mod settings;
 pub mod table;
-mod table_feed;
-mod trim;
+pub(crate) mod table_feed;
+pub(crate) mod trim;
 
 use std::sync::Arc;
 
@@ -51,7 +51,7 @@ use k8s_openapi::api::storage::v1::{
 };
 use k8s_openapi::api::storagemigration::v1beta1::StorageVersionMigration;
 use tokio::sync::futures::Notified;
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
 use crate::names::{
@@ -59,6 +59,7 @@ use crate::names::{
 };
 use crate::object::{controller_key, controller_of, is_deleting, namespace_of, uid_of};
 use crate::reconcile::world::settings::Settings;
+use crate::reconcile::world::table_feed::Sink;
 use crate::service::claimant;
 use crate::volume::{node_of_capacity, node_of_volume};
 pub use findings::{Disruption, Findings, NamespaceContent, OwnerFinding, ScaleFinding};
@@ -125,6 +126,20 @@ impl<K: Resource> Delta<K> {
     }
 }
 
+/// Receives the changes from the feeds.
+#[async_trait::async_trait]
+pub trait Listener: Send + Sync + 'static {
+    /// Returns false once nobody listens.
+    async fn tell(&self, change: Change) -> bool;
+}
+
+#[async_trait::async_trait]
+impl Listener for mpsc::Sender<Change> {
+    async fn tell(&self, change: Change) -> bool {
+        self.send(change).await.is_ok()
+    }
+}
+
 /// A kind that has a table.
 pub trait Tabled: Resource {
     fn table(world: &World) -> &Table<Self>;
@@ -174,11 +189,10 @@ impl<K: Resource> Progress for Table<K> {
 
 /// One line per kind: variant of [`Change`], field of [`World`], type, indexes. A macro, since every line declares a
 /// field, a variant and an impl, which no function can.
-///
-/// [`World`], [`Change`] and [`Source`] are released and cannot grow, so new kinds go below `@extra`: see [`ExtraTables`].
 macro_rules! tables {
-    ($($kind:ident $field:ident [$($index:ident: $function:ident),*] $(.$storage:ident())? $(trim $trim:ident)? $(scopes $scope:expr)?;)*
-     @extra $($extra:ident $extra_field:ident with $source:ident;)*) => {
+    ($($kind:ident $field:ident [$($index:ident: $function:ident),*] $(.$storage:ident())? $(trim $trim:ident)? $(scopes $scope:expr)?;)*) => {
+        /// A clone shares the tables, the graph, the findings and the memory.
+        #[derive(Clone)]
         pub struct World {
             pub settings: Settings,
             /// The wall clock. The simulator replaces it.
@@ -188,30 +202,6 @@ macro_rules! tables {
             pub memory: memory::Memory,
             $(pub $field: Table<$kind>,)*
         }
-
-        /// The tables of kinds that have no field in [`World`]. Read them with [`Tabled::table`].
-        ///
-        /// Each is fed together with the [`Source`] that its line names, and its changes arrive as [`Change::Graph`].
-        struct ExtraTables {
-            $($extra_field: Table<$extra>,)*
-        }
-
-        impl Default for ExtraTables {
-            fn default() -> Self {
-                Self { $($extra_field: Table::new(Vec::new()),)* }
-            }
-        }
-
-        $(impl Tabled for $extra {
-            fn table(world: &World) -> &Table<Self> {
-                reads::note_read(Source::$source.kind(), 0);
-                &world.graph.extra_tables.$extra_field
-            }
-
-            fn change(delta: Delta<Self>) -> Change {
-                Change::Graph(GraphChange::touched(delta.latest()))
-            }
-        })*
 
         impl World {
             pub fn new(settings: Settings) -> Self {
@@ -229,7 +219,6 @@ macro_rules! tables {
             pub fn show(&self, kind: &str, json: &[u8], removed: bool, now: jiff::Timestamp) -> Option<Change> {
                 match kind {
                     $(stringify!($kind) => Some(show::<$kind>(self, json, removed, now)),)*
-                    $(stringify!($extra) => Some(show::<$extra>(self, json, removed, now)),)*
                     _ => None,
                 }
             }
@@ -238,23 +227,15 @@ macro_rules! tables {
             pub fn progress(&self, group: &str, kind: &str) -> Option<&dyn Progress> {
                 None
                     $(.or_else(|| progress::<$kind>(self, group, kind)))*
-                    $(.or_else(|| progress::<$extra>(self, group, kind)))*
             }
         }
 
         impl feed::Feeds {
-            /// Feeds every table.
-            pub fn tables(&mut self, served: &[ResourceType]) {
-                self.tables_of(Source::ALL, served);
-            }
 
             /// Feeds the tables among `sources`, each once.
             pub fn tables_of(&mut self, sources: &[Source], served: &[ResourceType]) {
                 $(if sources.contains(&Source::$kind) {
-                    self.table_if_served::<$kind>(served);
-                })*
-                $(if sources.contains(&Source::$source) {
-                    self.table_if_served::<$extra>(served);
+                    self.table_if_served(Sink::<$kind>::of(&self.world), served);
                 })*
             }
         }
@@ -358,8 +339,7 @@ tables! {
     Secret secrets [] scopes [SERVICE_ACCOUNT_TOKEN_TYPE, BOOTSTRAP_TOKEN_TYPE].map(typed);
     ConfigMap config_maps [] scopes ["kube-root-ca.crt", "cluster-info", LEGACY_TOKEN_CONFIG_MAP].map(named);
     Lease leases [] scopes [within("kube-node-lease"), apiserver_identities()];
-    @extra
-    DeviceClass device_classes with ResourceQuota;
+    DeviceClass device_classes [];
 }
 
 fn progress<'a, K: Tabled>(world: &'a World, group: &str, kind: &str) -> Option<&'a dyn Progress> {

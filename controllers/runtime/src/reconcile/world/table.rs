@@ -25,10 +25,16 @@ use crate::object::namespace_of;
 /// Derives the values under which an object is found.
 pub type IndexFn<K> = fn(&K) -> Vec<String>;
 
+/// A clone shares the objects.
+#[derive(Clone)]
 pub struct Table<K> {
+    shared: Arc<Shared<K>>,
+    store: StoreFn<K>,
+}
+
+struct Shared<K> {
     content: RwLock<Content<K>>,
     indexers: Vec<(&'static str, IndexFn<K>)>,
-    store: StoreFn<K>,
     decoded: Decoded<K>,
     /// Counts applied changes, so that a reader can wait for the next one.
     changes: watch::Sender<u64>,
@@ -45,15 +51,15 @@ struct Content<K> {
 
 impl<K: Resource> Table<K> {
     pub fn new(indexers: Vec<(&'static str, IndexFn<K>)>) -> Self {
-        Self {
+        let shared = Shared {
             content: RwLock::new(Content { rows: Rows::default(), objects: Vec::new() }),
             indexers,
-            store: |_, object| Stored::Plain(object),
             decoded: Decoded::new(),
             changes: watch::Sender::new(0),
             changed: Notify::new(),
             whole: AtomicBool::new(false),
-        }
+        };
+        Self { shared: Arc::new(shared), store: |_, object| Stored::Plain(object) }
     }
 
     /// Trades time for memory, as `packed.rs` describes.
@@ -67,7 +73,7 @@ impl<K: Resource> Table<K> {
 
     pub fn find(&self, key: &ObjectKey) -> Option<Arc<K>> {
         Self::note_read(1);
-        let content = self.content.read();
+        let content = self.shared.content.read();
         Some(self.object(&content, content.rows.find(key)?.slot))
     }
 
@@ -75,7 +81,7 @@ impl<K: Resource> Table<K> {
     pub fn changed_at(&self, namespace: &str, name: &str) -> Option<Timestamp> {
         let key = ObjectKey::new(namespace, name);
         Self::note_read(1);
-        Some(self.content.read().rows.find(&key)?.changed_at)
+        Some(self.shared.content.read().rows.find(&key)?.changed_at)
     }
 
     /// All objects, ordered by key.
@@ -85,7 +91,7 @@ impl<K: Resource> Table<K> {
 
     /// The keys of all objects, in order.
     pub fn keys(&self) -> Vec<ObjectKey> {
-        let keys = self.content.read().rows.keys();
+        let keys = self.shared.content.read().rows.keys();
         Self::note_read(keys.len());
         keys
     }
@@ -98,7 +104,7 @@ impl<K: Resource> Table<K> {
     /// For a walk over a namespace that must not hold all its objects decoded at once.
     pub fn keys_in(&self, namespace: &str) -> Vec<Arc<ObjectKey>> {
         Self::note_read(0);
-        self.content.read().rows.keys_in(namespace)
+        self.shared.content.read().rows.keys_in(namespace)
     }
 
     /// The objects that `index` puts under `value`, ordered by key.
@@ -109,12 +115,12 @@ impl<K: Resource> Table<K> {
     /// How many objects `index` puts under `value`.
     pub fn count(&self, index: &'static str, value: &str) -> usize {
         Self::note_read(0);
-        self.content.read().rows.count(index, value)
+        self.shared.content.read().rows.count(index, value)
     }
 
     /// The objects of one namespace that `selector` matches, ordered by name.
     pub fn selected(&self, namespace: &str, selector: &LabelSelector) -> Vec<Arc<K>> {
-        let has_index = self.indexers.iter().any(|(index, _)| *index == LABEL);
+        let has_index = self.shared.indexers.iter().any(|(index, _)| *index == LABEL);
         let mut found = self.objects(&|rows| {
             let narrowed = if has_index { rows.with_rarest_label(namespace, selector) } else { None };
             narrowed.unwrap_or_else(|| rows.in_namespace(namespace))
@@ -124,15 +130,15 @@ impl<K: Resource> Table<K> {
     }
 
     fn objects(&self, select: &dyn Fn(&Rows) -> Vec<Slot>) -> Vec<Arc<K>> {
-        let content = self.content.read();
+        let content = self.shared.content.read();
         let slots = select(&content.rows);
         Self::note_read(slots.len());
-        self.decoded.expect_read(slots.len());
+        self.shared.decoded.expect_read(slots.len());
         slots.iter().map(|slot| self.object(&content, *slot)).collect()
     }
 
     fn object(&self, content: &Content<K>, slot: Slot) -> Arc<K> {
-        self.decoded.read(content.objects[slot].as_ref().expect("every row has an object"))
+        self.shared.decoded.read(content.objects[slot].as_ref().expect("every row has an object"))
     }
 
     fn note_read(rows: usize) {
@@ -141,7 +147,7 @@ impl<K: Resource> Table<K> {
 
     pub fn len(&self) -> usize {
         Self::note_read(0);
-        self.content.read().rows.len()
+        self.shared.content.read().rows.len()
     }
 
     pub fn is_empty(&self) -> bool {
@@ -149,57 +155,57 @@ impl<K: Resource> Table<K> {
     }
 
     pub fn seen_revision(&self) -> u64 {
-        self.content.read().rows.seen_revision()
+        self.shared.content.read().rows.seen_revision()
     }
 
     /// Whether the feed has told everything anew, and began to do so after `moment`.
     pub fn is_listed_since(&self, moment: Instant) -> bool {
-        self.content.read().rows.is_listed_since(moment)
+        self.shared.content.read().rows.is_listed_since(moment)
     }
 
     /// The feed begins anew.
     pub fn restart(&self) {
-        self.content.write().rows.restart();
+        self.shared.content.write().rows.restart();
     }
 
     /// The table holds what existed at `revision`.
     pub fn finish_list(&self, revision: u64) {
-        self.content.write().rows.finish_list(revision);
+        self.shared.content.write().rows.finish_list(revision);
         self.announce_change();
     }
 
     pub fn mark_whole(&self) {
-        self.whole.store(true, Ordering::Relaxed);
+        self.shared.whole.store(true, Ordering::Relaxed);
     }
 
     pub fn is_whole(&self) -> bool {
-        self.whole.load(Ordering::Relaxed)
+        self.shared.whole.load(Ordering::Relaxed)
     }
 
     /// Changes whenever the table does.
     pub fn changes(&self) -> watch::Receiver<u64> {
-        self.changes.subscribe()
+        self.shared.changes.subscribe()
     }
 
     /// Unlike [`Table::changes`], this wakes its waiters in a fixed order, so the simulator can replay a run.
     pub fn next_change(&self) -> Notified<'_> {
-        self.changed.notified()
+        self.shared.changed.notified()
     }
 
     fn announce_change(&self) {
-        self.changes.send_modify(|count| *count += 1);
-        self.changed.notify_waiters();
+        self.shared.changes.send_modify(|count| *count += 1);
+        self.shared.changed.notify_waiters();
     }
 
     /// Stores the newer state of an object; returns the older one.
     pub fn apply(&self, object: Arc<K>, now: Timestamp) -> Option<Arc<K>> {
-        let stored = (self.store)(&self.decoded, object.clone());
-        let mut content = self.content.write();
+        let stored = (self.store)(&self.shared.decoded, object.clone());
+        let mut content = self.shared.content.write();
         let (key, slot) = content.rows.put(object.metadata(), now);
         if slot == content.objects.len() {
             content.objects.push(None);
         }
-        let old = content.objects[slot].replace(stored).map(|old| self.decoded.read(&old));
+        let old = content.objects[slot].replace(stored).map(|old| self.shared.decoded.read(&old));
         self.reindex(&mut content.rows, &key, old.as_deref(), Some(&object));
         drop(content);
         self.announce_change();
@@ -208,7 +214,7 @@ impl<K: Resource> Table<K> {
 
     /// Forgets an object; `last` carries the revision of the deletion.
     pub fn remove(&self, last: &K) -> Option<Arc<K>> {
-        let mut content = self.content.write();
+        let mut content = self.shared.content.write();
         let old = content.rows.remove(last.metadata()).map(|(key, slot)| {
             let old = self.object(&content, slot);
             content.objects[slot] = None;
@@ -221,7 +227,7 @@ impl<K: Resource> Table<K> {
     }
 
     fn reindex(&self, rows: &mut Rows, key: &Arc<ObjectKey>, old: Option<&K>, new: Option<&K>) {
-        for (index, values) in &self.indexers {
+        for (index, values) in &self.shared.indexers {
             let before = old.map(values).unwrap_or_default();
             let after = new.map(values).unwrap_or_default();
             rows.reindex(index, key, before, after);

@@ -4,40 +4,53 @@
 
 use std::sync::Arc;
 
-use balsa_client::{Event, ObjectKey};
+use balsa_client::{Event, ObjectKey, Resource, Scope};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
-use super::{Change, Delta, Table, Tabled, World};
+use super::{Change, Delta, Listener, Table, Tabled, World};
 use crate::object::uid_of;
 
-pub type TableOf = fn(&World) -> &dyn AnyTable;
+/// Says which objects of a kind are wanted, and where they go.
+pub struct Sink<K> {
+    pub scopes: Vec<Scope>,
+    pub trim: fn(&mut K),
+    pub table: Table<K>,
+    pub change: fn(Delta<K>) -> Change,
+}
+
+impl<K: Tabled> Sink<K> {
+    pub fn of(world: &World) -> Self {
+        Sink { scopes: K::scopes(), trim: K::trim, table: K::table(world).clone(), change: K::change }
+    }
+}
 
 /// An object on its way into a table. The feed takes it out, so the reflector keeps only the key.
 pub struct Delivery {
     key: ObjectKey,
-    object: Mutex<Option<Arc<dyn AnyObject>>>,
+    object: Mutex<Option<Box<dyn AnyObject>>>,
 }
 
 impl Delivery {
-    pub fn of<K: Tabled>(mut object: K) -> Self {
-        object.trim();
-        Self { key: ObjectKey::of(&object), object: Mutex::new(Some(Arc::new(object))) }
+    pub fn of<K: Resource>(sink: &Arc<Sink<K>>, mut object: K) -> Self {
+        (sink.trim)(&mut object);
+        let key = ObjectKey::of(&object);
+        let incoming = Incoming { sink: sink.clone(), object: Arc::new(object) };
+        Self { key, object: Mutex::new(Some(Box::new(incoming))) }
     }
 
-    fn take(&self) -> Option<Arc<dyn AnyObject>> {
+    fn take(&self) -> Option<Box<dyn AnyObject>> {
         self.object.lock().take()
     }
 }
 
 pub async fn feed_table(
     world: Arc<World>,
-    table: TableOf,
+    table: Box<dyn AnyTable>,
     mut events: mpsc::Receiver<Event<Delivery>>,
-    changes: mpsc::Sender<Change>,
+    changes: Arc<dyn Listener>,
     synced: oneshot::Sender<()>,
 ) {
-    let table = table(&world);
     let mut synced = Some(synced);
     while let Some(event) = events.recv().await {
         let change = match event {
@@ -59,50 +72,57 @@ pub async fn feed_table(
                 continue;
             }
         };
-        if changes.send(change).await.is_err() {
+        if !changes.tell(change).await {
             return;
         }
     }
 }
 
 pub trait AnyObject: Send + Sync {
-    fn apply_to(self: Arc<Self>, world: &World) -> Change;
-    fn remove_from(self: Arc<Self>, world: &World) -> Change;
+    fn apply_to(self: Box<Self>, world: &World) -> Change;
+    fn remove_from(self: Box<Self>, world: &World) -> Change;
 }
 
-impl<K: Tabled> AnyObject for K {
-    fn apply_to(self: Arc<Self>, world: &World) -> Change {
-        let old = K::table(world).apply(self.clone(), (world.clock)());
-        if let Some(replaced) = old.as_ref().filter(|old| old.metadata().uid != self.metadata().uid) {
+struct Incoming<K> {
+    sink: Arc<Sink<K>>,
+    object: Arc<K>,
+}
+
+impl<K: Resource> AnyObject for Incoming<K> {
+    fn apply_to(self: Box<Self>, world: &World) -> Change {
+        let Incoming { sink, object } = *self;
+        let old = sink.table.apply(object.clone(), (world.clock)());
+        if let Some(replaced) = old.as_ref().filter(|old| old.metadata().uid != object.metadata().uid) {
             world.memory.forget(uid_of(replaced.metadata()));
         }
-        K::change(Delta { old, new: Some(self) })
+        (sink.change)(Delta { old, new: Some(object) })
     }
 
-    fn remove_from(self: Arc<Self>, world: &World) -> Change {
-        K::table(world).remove(&self);
-        world.memory.forget(uid_of(self.metadata()));
-        world.findings.set_create_failure(uid_of(self.metadata()), None);
-        K::change(Delta { old: Some(self), new: None })
+    fn remove_from(self: Box<Self>, world: &World) -> Change {
+        let Incoming { sink, object } = *self;
+        sink.table.remove(&object);
+        world.memory.forget(uid_of(object.metadata()));
+        world.findings.set_create_failure(uid_of(object.metadata()), None);
+        (sink.change)(Delta { old: Some(object), new: None })
     }
 }
 
-pub trait AnyTable: Sync {
-    fn find(&self, key: &ObjectKey) -> Option<Arc<dyn AnyObject>>;
+pub trait AnyTable: Send + Sync {
+    fn find(&self, key: &ObjectKey) -> Option<Box<dyn AnyObject>>;
     fn restart(&self);
     fn finish_list(&self, revision: u64);
 }
 
-impl<K: Tabled> AnyTable for Table<K> {
-    fn find(&self, key: &ObjectKey) -> Option<Arc<dyn AnyObject>> {
-        Some(Table::find(self, key)?)
+impl<K: Resource> AnyTable for Arc<Sink<K>> {
+    fn find(&self, key: &ObjectKey) -> Option<Box<dyn AnyObject>> {
+        Some(Box::new(Incoming { sink: self.clone(), object: self.table.find(key)? }))
     }
 
     fn restart(&self) {
-        Table::restart(self);
+        self.table.restart();
     }
 
     fn finish_list(&self, revision: u64) {
-        Table::finish_list(self, revision);
+        self.table.finish_list(revision);
     }
 }
