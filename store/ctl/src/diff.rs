@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use self::listing::{Listing, Reader};
 use super::connect;
+use super::exact_json;
 use super::failure::{BAD_FEATURE, Failure};
 use super::flags::{Flags, Format};
 use super::json_patch::{self, Step};
@@ -98,7 +99,7 @@ impl Changed {
 
     /// `None` if either value is no JSON.
     fn steps(&self) -> Option<Vec<Step>> {
-        let parse = |kv: &Option<KeyValue>| serde_json::from_slice::<Value>(&kv.as_ref()?.value).ok();
+        let parse = |kv: &Option<KeyValue>| exact_json::parse(&kv.as_ref()?.value);
         Some(json_patch::steps(&parse(&self.old)?, &parse(&self.new)?))
     }
 }

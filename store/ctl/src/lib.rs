@@ -20,6 +20,7 @@ pub mod display;
 pub mod downgrade;
 pub mod elect;
 pub mod endpoint;
+mod exact_json;
 pub mod failure;
 pub mod flags;
 pub mod get;

@@ -6,6 +6,7 @@ use std::io::IsTerminal;
 
 use serde_json::Value;
 
+use super::exact_json;
 pub use super::flags::Decoder;
 use super::flags::Flags;
 use super::json_patch::{self, Step};
@@ -46,7 +47,7 @@ pub struct Readable {
 impl Readable {
     /// The whole object or array in `bytes`, if they hold one.
     pub fn decode(self, bytes: &[u8]) -> Option<Value> {
-        let value: Value = serde_json::from_slice(bytes).ok().or_else(|| self.decoder?(bytes))?;
+        let value = exact_json::parse(bytes).or_else(|| self.decoder?(bytes))?;
         (value.is_object() || value.is_array()).then_some(value)
     }
 
@@ -75,6 +76,9 @@ impl Readable {
 
     /// Indented lines that say how `old` became `new`. `None` stands for a key that does not exist.
     pub fn difference(self, old: Option<&[u8]>, new: Option<&[u8]>) -> String {
+        if old.is_some() && old == new {
+            return "    (the same value)\n".to_owned();
+        }
         let shown = |bytes: Option<&[u8]>| self.shown(bytes?);
         let (Some(before), Some(after)) = (shown(old), shown(new)) else {
             return self.lines('-', old) + &self.lines('+', new);

@@ -14,6 +14,7 @@ use super::{display, say};
 const MAX_LAG: u64 = 5_000;
 /// A compaction between two questions makes hashes incomparable; asking again helps.
 const ATTEMPTS: usize = 5;
+const NO_ANSWER: &str = "does not answer";
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -40,7 +41,7 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
     for (endpoint, answer) in each(&endpoints, |endpoint| status_of(flags, endpoint)).await {
         match answer {
             Ok(status) => members.push(Member { endpoint, status, hash: None }),
-            Err(failure) => findings.push(format!("{endpoint} does not answer: {}", failure.text)),
+            Err(failure) => findings.push(format!("{endpoint} {NO_ANSWER}: {}", failure.text)),
         }
     }
     let is_denial = |finding: &String| finding.ends_with(&balsa_store::Error::PermissionDenied.to_string());
@@ -66,7 +67,7 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
     };
     say(text)?;
     if !findings.is_empty() {
-        let verdict = if members.len() < endpoints.len() {
+        let verdict = if findings.iter().all(|finding| finding.contains(NO_ANSWER)) {
             "not all members could be compared"
         } else {
             "the members do not agree"

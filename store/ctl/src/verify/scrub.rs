@@ -77,7 +77,7 @@ fn judge(members: &[Member]) -> Vec<String> {
             Some(Outcome::Pending(_)) => {
                 "did not finish its scrub: try a longer --command-timeout".to_owned()
             }
-            None if member.result.is_none() => "does not answer, so it was not scrubbed".to_owned(),
+            None if member.result.is_none() => format!("{}, so it was not scrubbed", super::NO_ANSWER),
             None => "missed the scrub: try again".to_owned(),
         };
         Some(format!("member {} {text}", name(member)))
