@@ -62,5 +62,21 @@ says '"since_revision":3' balsactl archive trim 3 -w json
 refuses 'begins at revision 3' balsactl get /app/a --at 2
 says '^the archive begins after revision 3' balsactl archive changes --since 2
 says 'dropped: 2' balsactl archive forget /keys/k
+
+places_of_the_secret() {
+  balsactl defrag >/dev/null
+  balsactl snapshot save later.db --with-archive &>/dev/null
+  grep -rl --include='*.sst' --include='*.db' Xq7Zw2Kv later.db data || echo nowhere
+}
+balsactl put /app/secret/a Xq7Zw2Kv
+balsactl del /app/secret/a
+[[ $(balsactl put /app/later x -w json) =~ \"revision\":([0-9]+) ]]
+balsactl compaction --physical "${BASH_REMATCH[1]}"
+says 'later.db.*sst' places_of_the_secret
+balsactl archive exclude /app/secret/ --drop-history
+eventually 0 '^nowhere$' places_of_the_secret
+says 'created /app/later' balsactl archive changes /app/
+says 'members agree' balsactl verify
+
 says 'holds 0 B' balsactl archive trim now
 says 'members agree' balsactl verify

@@ -12,6 +12,7 @@
 //! Nothing but the policy is held in memory.
 
 pub(crate) mod changes;
+pub(crate) mod dropped;
 pub(crate) mod policy;
 pub(crate) mod range_at;
 mod record;

@@ -22,7 +22,7 @@ use crate::limits::{
 use crate::protocol::command::Action;
 use crate::revision::Revision;
 
-type Failure = Box<dyn std::error::Error + Send + Sync>;
+pub(super) type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 struct Trimmer {
     context: MemberContext,

@@ -1,5 +1,6 @@
 //! Runs scheduled compaction, the space quota, defragmentation and corruption checks.
 
+pub(crate) mod archive_eraser;
 pub(crate) mod archive_room;
 pub(crate) mod archive_trimmer;
 pub mod auto_compaction;

@@ -41,7 +41,7 @@ use crate::maintenance::auto_compaction;
 use crate::maintenance::corruption::CorruptionChecker;
 use crate::maintenance::defragment::Defragmenter;
 use crate::maintenance::quota::Quota;
-use crate::maintenance::{archive_trimmer, election_recorder, merges, slowness};
+use crate::maintenance::{archive_eraser, archive_trimmer, election_recorder, merges, slowness};
 use crate::membership::probe::Probe;
 use crate::membership::{LeaderMembers, Rules, Steward};
 use crate::metrics::Metrics;
@@ -289,6 +289,7 @@ fn start_maintenance(
 ) {
     let config = &settings.config.maintenance;
     tracker.spawn_boxed(schedule::run(context.clone(), settings.scrub_interval, stop.clone()));
+    tracker.spawn_boxed(archive_eraser::run(context.mvcc.clone(), stop.clone()));
     let checker = || CorruptionChecker { context: context.clone() };
     if let Some(retention) = config.auto_compaction {
         tracker.spawn_boxed(auto_compaction::run(context.clone(), retention, stop.clone()));

@@ -7,7 +7,7 @@ use std::io::{Seek, Write};
 
 use super::FileError;
 use super::writer::BoltWriter;
-use crate::archive;
+use crate::archive::{self, dropped, policy};
 use crate::backend::{ARCHIVE_START, Column, View};
 use crate::limits::ARCHIVE_PAGE_RECORDS;
 
@@ -26,6 +26,7 @@ pub(super) fn export<W: Write + Seek>(
 ) -> Result<(), FileError> {
     let (mut cursor, mut written) = (view.cursor(Column::Meta, ARCHIVE_START, &[]), 0);
     let newest = archive::newest(view)?;
+    let policy = policy::load(view)?;
     cursor.seek(ARCHIVE_START)?;
     if cursor.item().is_some() {
         file.bucket(&bucket(newest.main)).map_err(FileError::Write)?;
@@ -35,7 +36,9 @@ pub(super) fn export<W: Write + Seek>(
             return Err(FileError::Unwanted);
         }
         written += 1;
-        if archive::revision_in(key).is_none_or(|at| at <= newest) {
+        if archive::revision_in(key).is_none_or(|at| at <= newest)
+            && !dropped::is_dropped(&policy, key, value)
+        {
             file.put(key, value).map_err(FileError::Write)?;
         }
         cursor.next()?;
