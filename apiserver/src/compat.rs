@@ -26,6 +26,10 @@ pub mod kinds {
     pub use balsa_kinds::kinds::*;
 }
 
+pub mod verbs {
+    pub use crate::operations::*;
+}
+
 pub mod table {
     pub use balsa_kinds::rows::*;
     pub use balsa_kinds::table::*;
@@ -71,7 +75,7 @@ pub(crate) mod metrics {
 
 pub(crate) mod pipeline {
     pub use crate::conversion as versions;
-    pub use crate::verbs::reviews;
+    pub use crate::operations::reviews;
     pub use balsa_kinds::meta;
 }
 

@@ -1,7 +1,7 @@
 //! Serves the Kubernetes API on top of any etcd.
 //!
 //! The life of a request, one step and one module each:
-//! `server` → [`authn`] → [`authz`] → [`http`] or [`grpc`] → [`verbs`] → [`pipeline`] (default, admit, validate) →
+//! `server` → [`authn`] → [`authz`] → [`http`] or [`grpc`] → `operations` → [`pipeline`] (default, admit, validate) →
 //! [`storage`] (one etcd Txn). Reads never touch etcd's values: they come from [`cache`], which
 //! only the store's watch feeds. What differs per kind is a row in [`balsa_kinds`].
 
@@ -38,6 +38,7 @@ pub mod metrics;
 mod metrics_api;
 pub mod negotiate;
 pub mod openapi;
+mod operations;
 mod outbound;
 mod peers;
 pub mod pipeline;
@@ -58,7 +59,6 @@ pub mod storage;
 mod timing;
 pub mod trace;
 pub mod trust;
-pub mod verbs;
 pub mod version;
 pub mod webhook;
 
@@ -66,7 +66,7 @@ pub mod webhook;
 mod without_store;
 
 pub use args::Args;
-pub use compat::{cel, custom, error, kinds, protobuf, schema, table, warnings};
+pub use compat::{cel, custom, error, kinds, protobuf, schema, table, verbs, warnings};
 pub use config::Config;
 
 pub use run::{Error, run, run_standalone};

@@ -13,10 +13,10 @@ use tokio_util::sync::CancellationToken;
 use super::{ensure, target};
 use crate::cache::CachedObject;
 use crate::limits;
+use crate::operations::delete::delete;
+use crate::operations::update;
 use crate::pipeline::{Api, Writer};
 use crate::request::{DeleteOptions, Preconditions};
-use crate::verbs::delete::delete;
-use crate::verbs::update;
 
 const LABEL: &str = "kube-aggregator.kubernetes.io/automanaged";
 /// The label's value for versions that come from definitions.

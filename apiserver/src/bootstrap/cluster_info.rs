@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 
 use super::{Facts, amend, ensure, target};
 use crate::cache::CachedObject;
+use crate::operations::update;
 use crate::pipeline::change::{Aspect, Change};
 use crate::pipeline::{Api, Target, Writer};
-use crate::verbs::update;
 
 pub(super) async fn ensure_all(api: &Api, facts: &Facts) -> Result<(), ApiError> {
     ensure_service_range(api, facts).await?;

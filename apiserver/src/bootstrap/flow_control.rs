@@ -16,10 +16,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::{ensure, target};
 use crate::cache::{CachedObject, Reader};
+use crate::operations::apply::{self, Apply};
+use crate::operations::{delete, update};
 use crate::pipeline::{Api, Target, Writer};
 use crate::request::DeleteOptions;
-use crate::verbs::apply::{self, Apply};
-use crate::verbs::{delete, update};
 
 /// Stock value.
 const INTERVAL: Duration = Duration::from_secs(60);

@@ -13,9 +13,9 @@ use sha2::{Digest, Sha256};
 use super::{amend, ensure, target};
 use crate::cache::Reader;
 use crate::limits;
+use crate::operations::delete::delete;
 use crate::pipeline::{Api, Target, Writer};
 use crate::request::{DeleteOptions, Preconditions};
-use crate::verbs::delete::delete;
 
 const LABEL: &str = "apiserver.kubernetes.io/identity";
 const COMPONENT: &str = "kube-apiserver";

@@ -27,9 +27,9 @@ use tokio_util::sync::CancellationToken;
 use crate::authn::RequestHeaders;
 use crate::authz::bootstrap as rbac;
 use crate::limits;
+use crate::operations::patch::{Patch, PatchType, patch};
+use crate::operations::{create, update};
 use crate::pipeline::{Api, Target, Writer};
-use crate::verbs::patch::{Patch, PatchType, patch};
-use crate::verbs::{create, update};
 
 pub use identity::Identity;
 

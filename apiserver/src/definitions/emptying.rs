@@ -17,12 +17,12 @@ use balsa_schema::error::ApiError;
 use jiff::Timestamp;
 
 use crate::limits;
+use crate::operations::delete::delete;
+use crate::operations::list::{ListOptions, list};
+use crate::operations::select::Selection;
 use crate::pipeline::change::{Aspect, Change};
 use crate::pipeline::{Api, SharedApi, Target, Writer};
 use crate::request::{DeleteOptions, Preconditions};
-use crate::verbs::delete::delete;
-use crate::verbs::list::{ListOptions, list};
-use crate::verbs::select::Selection;
 
 const IN_PROGRESS: Stage = ("True", "InstanceDeletionInProgress", "CustomResource deletion is in progress");
 const COMPLETED: Stage = ("False", "InstanceDeletionCompleted", "removed all instances");

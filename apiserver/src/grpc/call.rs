@@ -16,10 +16,10 @@ use crate::http::resource::user_agent;
 use crate::http::writing::{check_manager, product_of};
 use crate::http::{audited, lists};
 use crate::negotiate::{Encoding, META_V1, View, Wanted};
+use crate::operations::list::Listed;
 use crate::pipeline::{Api, Target, Writer};
 use crate::request::{RequestInfo, User};
 use crate::sharing::Consumer;
-use crate::verbs::list::Listed;
 
 pub struct Call {
     sender: Arc<Sender>,

@@ -25,13 +25,13 @@ use crate::http::weight::{Format, is_large};
 use crate::http::writing::{PATCH_TYPES, force_without_apply};
 use crate::metrics::{Manner, Subject};
 use crate::negotiate::META_V1;
+use crate::operations::list::{self, ListOptions, Listed};
+use crate::operations::patch::{self, Patch, PatchType};
+use crate::operations::select::Selection;
+use crate::operations::{apply, binding, create, delete, eviction, finalize, get, reviews, scale, update};
 use crate::pipeline::body::{self, Decoded};
 use crate::pipeline::{Target, Writer, Written};
 use crate::request::{DeleteOptions, RequestInfo};
-use crate::verbs::list::{self, ListOptions, Listed};
-use crate::verbs::patch::{self, Patch, PatchType};
-use crate::verbs::select::Selection;
-use crate::verbs::{apply, binding, create, delete, eviction, finalize, get, reviews, scale, update};
 use crate::{limits, serving};
 
 type Answer = Result<Response<pb::Object>, Status>;

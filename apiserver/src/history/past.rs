@@ -22,14 +22,14 @@ use crate::http::resource::{Request, kind_of};
 use crate::http::{lists, reading, render, unsent, watching};
 use crate::limits::{HISTORY_LIST_BYTES, HISTORY_PAGE_ITEMS};
 use crate::negotiate::accepts_gzip;
+use crate::operations::list::{ListOptions, Listed};
+use crate::operations::select::Selection;
+use crate::operations::watch::{Given, Start};
 use crate::pipeline::{Api, Target};
 use crate::registry::Registry;
 use crate::request::RequestInfo;
 use crate::sharing::{Consumer, Share};
 use crate::storage::prefix_end;
-use crate::verbs::list::{ListOptions, Listed};
-use crate::verbs::select::Selection;
-use crate::verbs::watch::{Given, Start};
 
 /// Splits a path into its moment, if it has one, and the ordinary path.
 pub(crate) fn split(path: &str) -> (Option<&str>, &str) {

@@ -14,7 +14,7 @@ use super::render;
 use crate::cache::EventKind;
 use crate::cache::object::CachedObject;
 use crate::negotiate::{ACCEPTED_STREAMS, Encoding, View, Wanted};
-use crate::verbs::watch::Given;
+use crate::operations::watch::Given;
 
 /// How one watcher is told.
 pub struct Events {

@@ -16,7 +16,7 @@ use crate::cache::kept_item::KeptItem;
 use crate::cache::{CachedObject, encode};
 use crate::limits;
 use crate::negotiate::{Encoding, View, Wanted};
-use crate::verbs::list::Listed;
+use crate::operations::list::Listed;
 
 /// What the items are, and how they are wanted.
 #[derive(Clone)]

@@ -10,13 +10,13 @@ use super::{lists, render};
 use crate::body::Answer;
 use crate::flowcontrol::Listing;
 use crate::negotiate::accepts_gzip;
+use crate::operations::get;
+use crate::operations::list::{self, ListOptions, VersionMatch};
+use crate::operations::select::Selection;
+use crate::operations::watch::Start;
 use crate::pipeline::{Api, Target};
 use crate::query::Query;
 use crate::request::RequestInfo;
-use crate::verbs::get;
-use crate::verbs::list::{self, ListOptions, VersionMatch};
-use crate::verbs::select::Selection;
-use crate::verbs::watch::Start;
 
 pub async fn get(api: &Api, target: &Target, request: &Request) -> Result<Answer, ApiError> {
     let wanted = request.wanted(&target.kind)?;

@@ -19,10 +19,10 @@ use crate::flowcontrol::Place;
 use crate::limits;
 use crate::metrics::Sent;
 use crate::negotiate::Wanted;
+use crate::operations::select::Selection;
+use crate::operations::watch::{Given, Start, Watcher, watch};
 use crate::pipeline::{Api, Target};
 use crate::query::Query;
-use crate::verbs::select::Selection;
-use crate::verbs::watch::{Given, Start, Watcher, watch};
 
 /// What a watch needs besides its target.
 pub struct Asked<'a> {
@@ -238,8 +238,8 @@ mod tests {
     use crate::cache::{CachedObject, Event, EventKind, Snapshot};
     use crate::flowcontrol::{Asked, FlowControl, FlowControlConfig, FlowMetrics, Listing, TooMany};
     use crate::metrics::WatchMetrics;
+    use crate::operations::watch::from_state;
     use crate::request::{RequestInfo, User};
-    use crate::verbs::watch::from_state;
     use balsa_kinds::kinds;
 
     const MAPS: usize = 300;

@@ -15,14 +15,14 @@ use super::{lists, reading, render};
 use crate::body::Answer;
 use crate::limits;
 use crate::negotiate::{Wanted, accepts_gzip};
-use crate::pipeline::body::{Decoded, of_subresource};
-use crate::pipeline::{Api, Target, Writer};
-use crate::request::{DeleteOptions, Preconditions};
-use crate::verbs::patch::{self, Patch, PatchType};
-use crate::verbs::{
+use crate::operations::patch::{self, Patch, PatchType};
+use crate::operations::{
     apply, binding, create, delete, delete_collection, delete_unreadable, eviction, finalize, list, reviews,
     scale, update,
 };
+use crate::pipeline::body::{Decoded, of_subresource};
+use crate::pipeline::{Api, Target, Writer};
+use crate::request::{DeleteOptions, Preconditions};
 
 pub(crate) const PATCH_TYPES: &[&str] = &[
     "application/json-patch+json",

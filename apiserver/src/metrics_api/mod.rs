@@ -21,10 +21,10 @@ use crate::body::Answer;
 use crate::cache::{CachedObject, Reader, core_object};
 use crate::discovery::metrics::{self, RESOURCES, Resource};
 use crate::negotiate::Wanted;
+use crate::operations::select::Selection;
 use crate::pipeline::{Api, SharedApi, Target};
 use crate::registry::Registry;
 use crate::request::{RequestInfo, User};
-use crate::verbs::select::Selection;
 use crate::{limits, proxy};
 use objects::Item;
 

@@ -21,9 +21,9 @@ use crate::http::render;
 use crate::http::resource::note_deprecation;
 use crate::metrics::{LongRunning, Manner, Sent, Subject};
 use crate::negotiate::META_V1;
+use crate::operations::select::Selection;
+use crate::operations::watch::{Given, Start, Watcher, watch as open};
 use crate::pipeline::SharedApi;
-use crate::verbs::select::Selection;
-use crate::verbs::watch::{Given, Start, Watcher, watch as open};
 use crate::{limits, serving};
 
 pub struct Subscription {

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use crate::admission::{self, Operation};
 use crate::audit::Level;
 use crate::authn;
+use crate::operations::binding;
 use crate::pipeline::{Api, Target, Writer, new_object};
-use crate::verbs::binding;
 
 /// Metadata that only the server sets. It is dropped from a review.
 const SYSTEM_FIELDS: &[&str] = &[
