@@ -1,9 +1,14 @@
 //! Re-exports the paths that released programs import.
 
+pub(crate) mod cache;
 pub(crate) mod calls;
+pub(crate) mod conversion;
 mod direct;
 pub(crate) mod encoding;
 mod plugin;
+pub(crate) mod rendering;
+pub mod verbs;
+pub(crate) mod writes;
 
 pub use balsa_kinds::{custom, warnings};
 pub use balsa_schema::{self as schema, error, protobuf};
@@ -24,10 +29,6 @@ pub mod cel {
 pub mod kinds {
     pub use balsa_kinds::check;
     pub use balsa_kinds::kinds::*;
-}
-
-pub mod verbs {
-    pub use crate::operations::*;
 }
 
 pub mod table {
@@ -74,6 +75,7 @@ pub(crate) mod metrics {
 }
 
 pub(crate) mod pipeline {
+    pub use super::writes::{Written, decode};
     pub use crate::conversion as versions;
     pub use crate::operations::reviews;
     pub use balsa_kinds::meta;

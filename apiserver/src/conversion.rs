@@ -18,30 +18,31 @@ use balsa_schema::drop_zero_fractions;
 use balsa_schema::error::ApiError;
 use serde_json::Value;
 
-use crate::cache::{CachedObject, Reader, encode};
+use crate::cache::{ApiObject, Reader, encode};
+pub use crate::compat::conversion::*;
 use crate::limits;
 use crate::webhook::Webhook;
 use review::Review;
 
 /// The object in the version of `kind`.
-pub async fn shown(
+pub(crate) async fn in_version(
     services: &dyn Reader,
     kind: &Kind,
-    object: Arc<CachedObject>,
-) -> Result<Arc<CachedObject>, ApiError> {
+    object: Arc<ApiObject>,
+) -> Result<Arc<ApiObject>, ApiError> {
     if kind.custom.is_none() {
         return Ok(object);
     }
-    let mut objects = all_shown(services, kind, vec![object]).await?;
+    let mut objects = all_in_version(services, kind, vec![object]).await?;
     Ok(objects.remove(0))
 }
 
 /// The objects in the version of `kind`.
-pub async fn all_shown(
+pub(crate) async fn all_in_version(
     services: &dyn Reader,
     kind: &Kind,
-    mut objects: Vec<Arc<CachedObject>>,
-) -> Result<Vec<Arc<CachedObject>>, ApiError> {
+    mut objects: Vec<Arc<ApiObject>>,
+) -> Result<Vec<Arc<ApiObject>>, ApiError> {
     // Also for the storage version: the definition may have changed it since the request began.
     if kind.custom.is_none() {
         return Ok(objects);
@@ -56,7 +57,7 @@ pub async fn all_shown(
         let values = batch.iter().map(|at| objects[*at].value()).collect();
         for (at, value) in batch.iter().zip(Box::pin(converted(services, kind, values)).await?) {
             let revision = objects[*at].revision;
-            let object = CachedObject::with_value(kind, &value, encode::stored(&value), revision);
+            let object = ApiObject::with_value(kind, &value, encode::stored(&value), revision);
             objects[*at] = object.map(Arc::new).map_err(ApiError::internal)?;
         }
     }
@@ -64,7 +65,7 @@ pub async fn all_shown(
 }
 
 /// How many of the objects at `places` go together; at least one.
-fn batch_length(objects: &[Arc<CachedObject>], places: &[usize]) -> usize {
+fn batch_length(objects: &[Arc<ApiObject>], places: &[usize]) -> usize {
     let mut bytes = 0;
     let fits = |at: &&usize| {
         bytes += objects[**at].size();

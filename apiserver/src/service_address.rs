@@ -9,7 +9,7 @@ use balsa_kinds::walk::{int, items, text};
 use serde_json::Value;
 
 use crate::backends::backend::ServicePort;
-use crate::cache::{CachedObject, Reader};
+use crate::cache::{ApiObject, Reader};
 
 const SERVICE_NAME: &str = "kubernetes.io/service-name";
 
@@ -40,18 +40,18 @@ impl ServicePort {
     }
 
     pub fn service(&self, reader: &dyn Reader) -> Option<Value> {
-        reader.get(core("services"), &self.namespace, &self.name).map(|service| service.value())
+        reader.object(core("services"), &self.namespace, &self.name).map(|service| service.value())
     }
 
     /// Of the Service; 0 if there is none.
     pub fn revision(&self, reader: &dyn Reader) -> u64 {
-        reader.get(core("services"), &self.namespace, &self.name).map_or(0, |service| service.revision)
+        reader.object(core("services"), &self.namespace, &self.name).map_or(0, |service| service.revision)
     }
 
-    pub fn slices(&self, reader: &dyn Reader) -> Vec<Arc<CachedObject>> {
+    pub(crate) fn endpoint_slices(&self, reader: &dyn Reader) -> Vec<Arc<ApiObject>> {
         let kind =
             kinds::lookup("discovery.k8s.io", "v1", "endpointslices").expect("slices are in the table");
-        let mut slices = reader.list(kind, &self.namespace);
+        let mut slices = reader.objects(kind, &self.namespace);
         slices.retain(|slice| slice.labels().get(SERVICE_NAME) == Some(&self.name));
         slices
     }
@@ -69,7 +69,7 @@ impl ServicePort {
     fn endpoint(&self, reader: &dyn Reader, service: &Value) -> Result<(String, u16), String> {
         let port_name = self.port_name(service)?;
         let family = text(service, "/spec/ipFamilies/0");
-        let slices: Vec<Value> = self.slices(reader).iter().map(|slice| slice.value()).collect();
+        let slices: Vec<Value> = self.endpoint_slices(reader).iter().map(|slice| slice.value()).collect();
         let (preferred, others): (Vec<&Value>, Vec<&Value>) =
             slices.iter().partition(|slice| text(slice, "/addressType") == family);
         for slices in [preferred, others] {

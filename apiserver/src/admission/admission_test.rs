@@ -10,29 +10,31 @@ use serde_json::{Value, json};
 
 use super::{AdmissionConfig, AdmissionContext, Operation, Options, admit, validate};
 use crate::audit::AuditContext;
-use crate::cache::{CachedObject, Reader};
+use crate::cache::{ApiObject, Reader};
 use crate::request::User;
 
 /// Objects by kind; each has a name and, if namespaced, the namespace `team`.
 pub(crate) struct FakeReader(pub(crate) Vec<Value>);
 
 impl FakeReader {
-    fn of(&self, kind: &Kind) -> impl Iterator<Item = Arc<CachedObject>> {
+    fn of(&self, kind: &Kind) -> impl Iterator<Item = Arc<ApiObject>> {
         let mine = self.0.iter().filter(|object| object["kind"] == kind.kind.as_str());
         mine.map(|object| {
             let text = format!(r#"{{"metadata":{},"rest":0"#, object["metadata"]);
             let rest = object.as_object().expect("an object").iter().filter(|(key, _)| *key != "metadata");
             let text = rest.fold(text, |text, (key, member)| format!("{text},\"{key}\":{member}")) + "}";
-            Arc::new(CachedObject::decode(kind, Bytes::from(text), 1).expect("a stored object"))
+            Arc::new(ApiObject::decode(kind, Bytes::from(text), 1).expect("a stored object"))
         })
     }
 }
 
 impl Reader for FakeReader {
-    fn get(&self, kind: &Kind, namespace: &str, name: &str) -> Option<Arc<CachedObject>> {
+    crate::cache::released_reads!();
+
+    fn object(&self, kind: &Kind, namespace: &str, name: &str) -> Option<Arc<ApiObject>> {
         self.of(kind).find(|object| object.namespace == namespace && object.name == name)
     }
-    fn list(&self, kind: &Kind, namespace: &str) -> Vec<Arc<CachedObject>> {
+    fn objects(&self, kind: &Kind, namespace: &str) -> Vec<Arc<ApiObject>> {
         self.of(kind).filter(|object| namespace.is_empty() || object.namespace == namespace).collect()
     }
     fn version(&self, _kind: &Kind) -> u64 {
@@ -260,11 +262,13 @@ async fn refusals_speak_the_stock_texts() {
 pub(crate) struct Damaged(pub(crate) &'static str);
 
 impl Reader for Damaged {
-    fn get(&self, kind: &Kind, namespace: &str, name: &str) -> Option<Arc<CachedObject>> {
-        cluster().get(kind, namespace, name).filter(|_| kind.plural != self.0)
+    crate::cache::released_reads!();
+
+    fn object(&self, kind: &Kind, namespace: &str, name: &str) -> Option<Arc<ApiObject>> {
+        cluster().object(kind, namespace, name).filter(|_| kind.plural != self.0)
     }
-    fn list(&self, kind: &Kind, namespace: &str) -> Vec<Arc<CachedObject>> {
-        if kind.plural == self.0 { Vec::new() } else { cluster().list(kind, namespace) }
+    fn objects(&self, kind: &Kind, namespace: &str) -> Vec<Arc<ApiObject>> {
+        if kind.plural == self.0 { Vec::new() } else { cluster().objects(kind, namespace) }
     }
     fn version(&self, _kind: &Kind) -> u64 {
         1

@@ -50,7 +50,7 @@ impl<T, const N: usize> Followed<T, N> {
             for (kind, objects) in self.kinds.iter().zip(&mut objects) {
                 // An unreadable policy might refuse this very request, so the request fails.
                 reader.complete(kind)?;
-                objects.extend(reader.list(kind, "").iter().map(|object| object.value()));
+                objects.extend(reader.objects(kind, "").iter().map(|object| object.value()));
             }
         }
         let made = Arc::new((self.make)(objects));

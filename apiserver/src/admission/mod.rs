@@ -66,7 +66,7 @@ use balsa_schema::error::{ApiError, FieldError, GroupKind, GroupResource};
 use serde_json::Value;
 
 use crate::audit::{AuditContext, Level};
-use crate::cache::{CachedObject, Reader};
+use crate::cache::{ApiObject, Reader};
 use crate::request::User;
 
 pub use crate::compat::admission::*;
@@ -130,19 +130,19 @@ impl AdmissionContext<'_> {
         plural: &str,
         namespace: &str,
         name: &str,
-    ) -> Result<Option<Arc<CachedObject>>, ApiError> {
+    ) -> Result<Option<Arc<ApiObject>>, ApiError> {
         let Some(kind) = kinds::lookup_resource(group, plural) else { return Ok(None) };
-        match self.reader.get(kind, namespace, name) {
+        match self.reader.object(kind, namespace, name) {
             None => self.reader.complete(kind).map(|()| None),
             found => Ok(found),
         }
     }
 
     /// An error if one of them cannot be read: what it demands is not known.
-    fn list(&self, group: &str, plural: &str, namespace: &str) -> Result<Vec<Arc<CachedObject>>, ApiError> {
+    fn list(&self, group: &str, plural: &str, namespace: &str) -> Result<Vec<Arc<ApiObject>>, ApiError> {
         let Some(kind) = kinds::lookup_resource(group, plural) else { return Ok(Vec::new()) };
         self.reader.complete(kind)?;
-        Ok(self.reader.list(kind, namespace))
+        Ok(self.reader.objects(kind, namespace))
     }
 
     /// As `get`, for what may have been made moments ago and not have reached the cache.
@@ -152,7 +152,7 @@ impl AdmissionContext<'_> {
         namespace: &str,
         name: &str,
         patience: Patience,
-    ) -> Result<Option<Arc<CachedObject>>, ApiError> {
+    ) -> Result<Option<Arc<ApiObject>>, ApiError> {
         for _ in 1..patience.attempts {
             if let Ok(Some(found)) = self.get(group, plural, namespace, name) {
                 return Ok(Some(found));

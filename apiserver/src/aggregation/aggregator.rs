@@ -17,7 +17,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::follower::{Follower, News};
 use crate::backends::aggregated::{Aggregated, Documents, Followed, GroupVersion};
 use crate::backends::backend::Backend;
-use crate::cache::{CachedObject, ResourceCache};
+use crate::cache::{ApiObject, ResourceCache};
 use crate::egress::Egress;
 use crate::limits;
 use crate::pipeline::SharedApi;
@@ -88,7 +88,7 @@ impl Aggregator {
 
     /// True if the registry must know.
     fn look(&mut self, resource: &ResourceCache, news: &mpsc::Sender<News>) -> bool {
-        let objects = resource.snapshot().objects.clone();
+        let objects = resource.current().objects.clone();
         let before = self.known.len();
         self.known.retain(|name, _| objects.contains_key(name));
         let mut is_other = self.known.len() < before;
@@ -100,7 +100,7 @@ impl Aggregator {
         is_other
     }
 
-    fn take(&mut self, object: &Arc<CachedObject>, news: &mpsc::Sender<News>) -> bool {
+    fn take(&mut self, object: &Arc<ApiObject>, news: &mpsc::Sender<News>) -> bool {
         let mut value = object.value();
         if let Some(known) = self.known.get_mut(&object.name)
             && known.uid == object.uid

@@ -66,7 +66,7 @@ pub fn obstacle(reader: &dyn Reader, backend: &Backend) -> Option<Finding> {
         let why = format!("{here} is not listening on port {}", place.port);
         return Some(Finding::not("ServicePortError", why));
     };
-    let slices = place.slices(reader);
+    let slices = place.endpoint_slices(reader);
     if slices.is_empty() {
         let why = format!("cannot find endpointslices for {here}");
         return Some(Finding::not("EndpointsNotFound", why));

@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::availability::{Finding, check};
 use crate::backends::aggregated::Documents;
 use crate::backends::backend::Backend;
-use crate::cache::CachedObject;
+use crate::cache::ApiObject;
 use crate::limits;
 use crate::pipeline::change::{Aspect, Change};
 use crate::pipeline::{SharedApi, Target, Writer};
@@ -104,7 +104,7 @@ impl Follower {
     fn places(&self) -> Vec<u64> {
         let place = &self.backend.service;
         let service = place.revision(&self.api.cache);
-        let slices = place.slices(&self.api.cache);
+        let slices = place.endpoint_slices(&self.api.cache);
         std::iter::once(service).chain(slices.iter().map(|slice| slice.revision)).collect()
     }
 
@@ -120,7 +120,7 @@ impl Follower {
             .api
             .cache
             .resource(&target.kind)
-            .and_then(|resource| resource.snapshot().get("", &self.backend.name))
+            .and_then(|resource| resource.current().get("", &self.backend.name))
         else {
             return Ok(());
         };
@@ -130,14 +130,14 @@ impl Follower {
         }
         let writer = Writer::apiserver();
         let change = Change::tracked(&target, &writer, Aspect::Status);
-        let modify = |_: &CachedObject, old: &Value| {
+        let modify = |_: &ApiObject, old: &Value| {
             let mut new = old.clone();
             if let Some(conditions) = finding.noted(items(old, "/status/conditions"), now) {
                 new["status"] = json!({ "conditions": conditions });
             }
             Ok(new)
         };
-        match change.run(&self.api, modify).await {
+        match change.commit(&self.api, modify).await {
             Err(error) if !error.is_not_found() => Err(error),
             _ => Ok(()),
         }

@@ -109,7 +109,7 @@ fn choose(
 
 fn is_claimed(allocator: &Allocator, address: &str) -> bool {
     let kind = balsa_kinds::kinds::lookup("networking.k8s.io", "v1", "ipaddresses");
-    kind.is_some_and(|kind| allocator.reader.get(kind, "", address).is_some())
+    kind.is_some_and(|kind| allocator.reader.object(kind, "", address).is_some())
         || allocator.was_lost(&allocator.address_key(address))
 }
 

@@ -13,7 +13,7 @@ use super::pool::Addresses;
 pub(super) fn open(allocator: &Allocator, family: &str) -> Vec<Addresses> {
     let kind = lookup("networking.k8s.io", "v1", "servicecidrs").expect("ServiceCIDRs are in the table");
     let (ready, withdrawn): (Vec<Value>, Vec<Value>) =
-        allocator.reader.list(kind, "").iter().map(|object| object.value()).partition(is_ready);
+        allocator.reader.objects(kind, "").iter().map(|object| object.value()).partition(is_ready);
     let of_flag = allocator.config.service_ranges.iter().copied();
     of_flag
         .filter(|range| !networks(&withdrawn).any(|closed| closed == *range))

@@ -8,7 +8,7 @@ use jiff::Timestamp;
 
 use super::holdings::{Held, held_by};
 use super::{Allocator, address};
-use crate::cache::object::CachedObject;
+use crate::cache::object::ApiObject;
 use crate::limits::{CLAIM_GRACE, CLAIM_REPAIR_INTERVAL};
 use crate::storage::{Claims, Guard, Store, StoreError, prefix_end};
 
@@ -72,7 +72,7 @@ impl Allocator {
 
     fn unheld_addresses(&self) -> Vec<Claim> {
         let kind = kinds::lookup("networking.k8s.io", "v1", "ipaddresses");
-        let mut objects = kind.map(|kind| self.reader.list(kind, "")).unwrap_or_default();
+        let mut objects = kind.map(|kind| self.reader.objects(kind, "")).unwrap_or_default();
         {
             let holdings = self.holdings();
             objects.retain(|object| !holdings.contains(&Held::Address(object.name.clone())));
@@ -81,7 +81,7 @@ impl Allocator {
     }
 
     /// Returns `None` for an IPAddress that somebody else manages, or whose Service may be about to appear.
-    fn claim_of(&self, object: &CachedObject) -> Option<Claim> {
+    fn claim_of(&self, object: &ApiObject) -> Option<Claim> {
         let value = object.value();
         let created: Timestamp = text(&value, "/metadata/creationTimestamp").parse().ok()?;
         let is_ours = value["metadata"]["labels"][address::MANAGER_LABEL] == address::MANAGER
@@ -102,7 +102,7 @@ impl Allocator {
         let Some(stored) = store.get(&store.key(prefix, &claim.namespace, &claim.service)).await? else {
             return Ok(true);
         };
-        let cached = self.reader.get(services, &claim.namespace, &claim.service);
+        let cached = self.reader.object(services, &claim.namespace, &claim.service);
         Ok(cached.is_some_and(|cached| {
             cached.revision == stored.revision && !held_by(&cached.value()).contains(&claim.held)
         }))

@@ -21,7 +21,7 @@ pub fn user_of(reader: &dyn Reader, token: &str, now: Timestamp) -> Option<User>
     let (id, secret) = token.split_once('.').filter(|(id, secret)| is_word(id, 6) && is_word(secret, 16))?;
     let name = format!("bootstrap-token-{id}");
     let kind = kinds::lookup("", "v1", "secrets").expect("secrets are in the table");
-    let stored = reader.get(kind, "kube-system", &name)?.value();
+    let stored = reader.object(kind, "kube-system", &name)?.value();
     match checked(&stored, id, secret, now) {
         Ok(groups) => Some(User { name: format!("system:bootstrap:{id}"), groups, ..User::default() }),
         Err(why) => {

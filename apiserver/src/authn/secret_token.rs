@@ -65,7 +65,8 @@ pub fn user_of(verifier: &TokenVerifier, used: &UsedSecrets, token: &str) -> Res
 /// The objects that the claims name, if they still stand for the token.
 fn secret_and_account(verifier: &TokenVerifier, claims: &Claims, token: &str) -> Option<(Value, Value)> {
     let living = |plural: &str, name: &str| -> Option<Value> {
-        let object = verifier.reader.get(kinds::lookup("", "v1", plural)?, &claims.namespace, name)?.value();
+        let object =
+            verifier.reader.object(kinds::lookup("", "v1", plural)?, &claims.namespace, name)?.value();
         object["metadata"]["deletionTimestamp"].is_null().then_some(object)
     };
     let (secret, account) = (living("secrets", &claims.secret)?, living("serviceaccounts", &claims.account)?);

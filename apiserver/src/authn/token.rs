@@ -17,7 +17,7 @@ use sha2::{Digest, Sha256};
 use super::keys::TokenKeys;
 use super::{CREDENTIAL_ID, Identity};
 use crate::authz::service_account_user;
-use crate::cache::{CachedObject, Reader};
+use crate::cache::{ApiObject, Reader};
 use crate::limits;
 use crate::request::{User, service_account_groups};
 
@@ -131,13 +131,13 @@ impl TokenVerifier {
 
     fn exists(&self, plural: &str, namespace: &str, reference: &Reference) -> bool {
         kinds::lookup("", "v1", plural)
-            .and_then(|kind| self.reader.get(kind, namespace, &reference.name))
+            .and_then(|kind| self.reader.object(kind, namespace, &reference.name))
             .is_some_and(|object| object.uid == reference.uid && !is_deleted(&object, Timestamp::now()))
     }
 }
 
 /// A timestamp that cannot be read counts as past.
-fn is_deleted(object: &CachedObject, now: Timestamp) -> bool {
+fn is_deleted(object: &ApiObject, now: Timestamp) -> bool {
     let is_recent =
         |time: String| time.parse().is_ok_and(|time: Timestamp| time >= now - limits::TOKEN_DELETION_LEEWAY);
     !object.deletion_timestamp().is_ok_and(|time| time.is_none_or(is_recent))

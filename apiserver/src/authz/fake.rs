@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use serde_json::Value;
 use smol_str::SmolStr;
 
-use crate::cache::{CachedObject, Reader};
+use crate::cache::{ApiObject, Reader};
 
 /// The answer of an authorizer or authenticator that asks nobody outside of this process.
 pub fn now<T>(answer: impl Future<Output = T>) -> T {
@@ -24,7 +24,7 @@ pub struct FakeReader {
 #[derive(Default)]
 struct State {
     revision: u64,
-    objects: BTreeMap<(SmolStr, String, String), Arc<CachedObject>>,
+    objects: BTreeMap<(SmolStr, String, String), Arc<ApiObject>>,
     /// By plural.
     versions: BTreeMap<SmolStr, u64>,
 }
@@ -38,7 +38,7 @@ impl FakeReader {
         state.revision += 1;
         let revision = state.revision;
         let bytes = serde_json::to_vec(object).expect("JSON").into();
-        let cached = CachedObject::decode(kind, bytes, revision).expect("object with metadata");
+        let cached = ApiObject::decode(kind, bytes, revision).expect("object with metadata");
         let key = (kind.plural.clone(), cached.namespace.to_string(), cached.name.to_string());
         state.objects.insert(key, Arc::new(cached));
         state.versions.insert(kind.plural.clone(), revision);
@@ -57,12 +57,14 @@ impl FakeReader {
 }
 
 impl Reader for FakeReader {
-    fn get(&self, kind: &Kind, namespace: &str, name: &str) -> Option<Arc<CachedObject>> {
+    crate::cache::released_reads!();
+
+    fn object(&self, kind: &Kind, namespace: &str, name: &str) -> Option<Arc<ApiObject>> {
         let key = (kind.plural.clone(), namespace.to_owned(), name.to_owned());
         self.state.lock().objects.get(&key).cloned()
     }
 
-    fn list(&self, kind: &Kind, namespace: &str) -> Vec<Arc<CachedObject>> {
+    fn objects(&self, kind: &Kind, namespace: &str) -> Vec<Arc<ApiObject>> {
         let state = self.state.lock();
         let matching = state.objects.iter().filter(|((plural, in_namespace, _), _)| {
             *plural == kind.plural && (namespace.is_empty() || in_namespace == namespace)

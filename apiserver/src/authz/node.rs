@@ -308,5 +308,5 @@ fn read(
     name: &str,
 ) -> Option<Value> {
     let kind = kinds::lookup_resource(group, plural)?;
-    Some(authorizer.reader.get(kind, namespace, name)?.value())
+    Some(authorizer.reader.object(kind, namespace, name)?.value())
 }

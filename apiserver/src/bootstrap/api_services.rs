@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use super::{ensure, target};
-use crate::cache::CachedObject;
+use crate::cache::ApiObject;
 use crate::limits;
 use crate::operations::delete::delete;
 use crate::operations::update;
@@ -39,7 +39,7 @@ pub(super) async fn ensure_all(api: &Api) -> Result<(), ApiError> {
 
 /// Removes the entry of a version that is switched off. This happens only at the start: another server may still serve it.
 async fn withdraw(api: &Api, name: String) -> Result<(), ApiError> {
-    let found = api.guess(&target("apiregistration.k8s.io", "v1", "apiservices", "", &name)?).await?;
+    let found = api.guess_object(&target("apiregistration.k8s.io", "v1", "apiservices", "", &name)?).await?;
     match found.filter(|object| object.labels().get(LABEL).is_some_and(|value| value == ON_START)) {
         Some(object) => act(api, Action::Delete(name, object.uid.to_string())).await,
         None => Ok(()),
@@ -55,7 +55,7 @@ pub(super) async fn keep(api: &Api, shutdown: &CancellationToken) {
         loop {
             objects.mark_unchanged();
             registry.mark_unchanged();
-            let present = resource.snapshot().objects.clone();
+            let present = resource.current().objects.clone();
             for action in plan(&wanted(api), present.values().map(AsRef::as_ref)) {
                 if let Err(error) = act(api, action).await {
                     tracing::warn!(%error, "the API services do not show all that is served yet");
@@ -102,7 +102,7 @@ enum Action {
     Delete(String, String),
 }
 
-fn plan<'o>(wanted: &Objects, present: impl Iterator<Item = &'o CachedObject>) -> Vec<Action> {
+fn plan<'o>(wanted: &Objects, present: impl Iterator<Item = &'o ApiObject>) -> Vec<Action> {
     let mut missing = wanted.clone();
     let mut actions = Vec::new();
     for object in present {
@@ -194,7 +194,7 @@ mod tests {
             let kind =
                 kinds::lookup("apiregistration.k8s.io", "v1", "apiservices").expect("it is in the table");
             let bytes = value.to_string().into_bytes().into();
-            let cached = CachedObject::decode(kind, bytes, 1).expect("an object");
+            let cached = ApiObject::decode(kind, bytes, 1).expect("an object");
             (format!("v1.{name}.example"), value, cached)
         };
         let other = Priority { group: 1, version: 1 };

@@ -16,7 +16,7 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 
 use super::{Facts, ensure, target};
 use crate::authn::RequestHeaders;
-use crate::cache::CachedObject;
+use crate::cache::ApiObject;
 use crate::limits;
 use crate::pipeline::change::{Aspect, Change};
 use crate::pipeline::{Api, Target, Writer};
@@ -53,7 +53,7 @@ pub(super) async fn keep(api: &Api, facts: &Facts, shutdown: &CancellationToken)
         loop {
             news.mark_unchanged();
             let trust = Trust::now(api, facts);
-            let present = resource.snapshot().get(&place.namespace, &place.name).map(|map| map.revision);
+            let present = resource.current().get(&place.namespace, &place.name).map(|map| map.revision);
             let state = present.map(|revision| (revision, trust.client_ca_pem.clone()));
             if state.is_none() || state != seen {
                 match sync(api, &place, &trust).await {
@@ -89,12 +89,12 @@ async fn sync(api: &Api, place: &Target, trust: &Trust) -> Result<(), ApiError> 
     }
     let writer = Writer::apiserver();
     let change = Change::tracked(place, &writer, Aspect::Object);
-    let modify = |_: &CachedObject, old: &Value| {
+    let modify = |_: &ApiObject, old: &Value| {
         let mut new = old.clone();
         new["data"] = merged(&old["data"], trust).into();
         Ok(new)
     };
-    change.run(api, modify).await.map(drop)
+    change.commit(api, modify).await.map(drop)
 }
 
 /// The data that is there, and what this server adds. What cannot be read is left out.

@@ -7,7 +7,7 @@ use balsa_schema::error::ApiError;
 use serde_json::{Value, json};
 
 use super::{Facts, amend, ensure, target};
-use crate::cache::CachedObject;
+use crate::cache::ApiObject;
 use crate::operations::update;
 use crate::pipeline::change::{Aspect, Change};
 use crate::pipeline::{Api, Target, Writer};
@@ -27,7 +27,7 @@ async fn ensure_service_range(api: &Api, facts: &Facts) -> Result<(), ApiError> 
     });
     if !ensure(api, &place, object.clone()).await? {
         // A cluster may gain its second family. The flag's ranges allocate even if a policy refuses this write.
-        let stored = api.guess(&place).await?.map(|present| present.value()["spec"]["cidrs"].take());
+        let stored = api.guess_object(&place).await?.map(|present| present.value()["spec"]["cidrs"].take());
         if ranges.len() == 2
             && stored == Some(json!([ranges[0]]))
             && let Err(error) = amend(api, &place, &json!({ "spec": object["spec"] })).await
@@ -58,15 +58,15 @@ async fn ensure_token_tracking(api: &Api) -> Result<(), ApiError> {
     let says_a_date = |map: &Value| {
         map["data"]["since"].as_str().is_some_and(|since| since.parse::<jiff::civil::Date>().is_ok())
     };
-    if api.guess(&place).await?.is_some_and(|present| says_a_date(&present.value())) {
+    if api.guess_object(&place).await?.is_some_and(|present| says_a_date(&present.value())) {
         return Ok(());
     }
     let writer = Writer::apiserver();
     let change = Change::tracked(&place, &writer, Aspect::Object);
-    let modify = |_: &CachedObject, old: &Value| {
+    let modify = |_: &ApiObject, old: &Value| {
         let mut new = old.clone();
         new["data"]["since"] = json!(since);
         Ok(new)
     };
-    change.run(api, modify).await.map(drop)
+    change.commit(api, modify).await.map(drop)
 }

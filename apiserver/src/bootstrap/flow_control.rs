@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use super::{ensure, target};
-use crate::cache::{CachedObject, Reader};
+use crate::cache::{ApiObject, Reader};
 use crate::operations::apply::{self, Apply};
 use crate::operations::{delete, update};
 use crate::pipeline::{Api, Target, Writer};
@@ -82,7 +82,7 @@ fn writer(manager: &str) -> Writer {
 
 async fn settle(api: &Api, bootstrap: &Bootstrap) -> Result<(), ApiError> {
     let place = place(bootstrap.plural, bootstrap.name)?;
-    let Some(existing) = api.guess(&place).await? else {
+    let Some(existing) = api.guess_object(&place).await? else {
         return ensure(api, &place, bootstrap.object.clone()).await.map(drop);
     };
     let mut wanted = bootstrap.object.clone();
@@ -131,7 +131,7 @@ fn annotation(object: &Value) -> Option<bool> {
 /// Objects that an older server suggested, and this one does not.
 async fn remove_unwanted(api: &Api, plural: &str, wanted: &[Bootstrap]) -> Result<(), ApiError> {
     let is_wanted = |name: &str| wanted.iter().any(|one| one.plural == plural && one.name == name);
-    for object in api.cache.list(&place(plural, "")?.kind, "") {
+    for object in api.cache.objects(&place(plural, "")?.kind, "") {
         if is_wanted(&object.name) || annotation(&object.value()) != Some(true) {
             continue;
         }
@@ -148,10 +148,10 @@ async fn remove_unwanted(api: &Api, plural: &str, wanted: &[Bootstrap]) -> Resul
 /// Writes the condition of each FlowSchema where it is not true.
 async fn tell_all(api: &Api) -> Result<(), ApiError> {
     let levels = place(LEVELS, "")?.kind;
-    for schema in api.cache.list(&place(SCHEMAS, "")?.kind, "") {
+    for schema in api.cache.objects(&place(SCHEMAS, "")?.kind, "") {
         let value = schema.value();
         let level = text(&value, "/spec/priorityLevelConfiguration/name");
-        let condition = condition(level, api.cache.get(&levels, "", level).is_some());
+        let condition = condition(level, api.cache.object(&levels, "", level).is_some());
         if !says(&value, &condition) {
             tell(api, &schema, condition).await?;
         }
@@ -178,7 +178,7 @@ fn says(schema: &Value, condition: &Value) -> bool {
         .any(|said| fields.iter().all(|field| said[field] == condition[field]))
 }
 
-async fn tell(api: &Api, schema: &CachedObject, mut condition: Value) -> Result<(), ApiError> {
+async fn tell(api: &Api, schema: &ApiObject, mut condition: Value) -> Result<(), ApiError> {
     condition["lastTransitionTime"] = json!(meta::format_time(jiff::Timestamp::now()));
     let object = json!({
         "apiVersion": format!("{GROUP}/v1"), "kind": "FlowSchema", "metadata": { "name": schema.name.as_str() },

@@ -67,7 +67,7 @@ pub(super) async fn refresh(api: &Api, identity: &Identity) -> Result<(), ApiErr
         api.is_bootstrapped()
             && age_seconds(&lease, now).is_some_and(|age| age < limits::IDENTITY_RENEWAL_SECONDS)
     };
-    match api.guess(&own).await? {
+    match api.guess_object(&own).await? {
         None => ensure(api, &own, identity.lease(now)).await.map(drop)?,
         Some(lease) if is_fresh(lease.value()) => {}
         Some(_) => amend(api, &own, &identity.lease(now)).await?,
@@ -77,7 +77,7 @@ pub(super) async fn refresh(api: &Api, identity: &Identity) -> Result<(), ApiErr
 }
 
 async fn remove_expired(api: &Api, own: &Target, now: Timestamp) {
-    for lease in api.cache.list(&own.kind, &own.namespace) {
+    for lease in api.cache.objects(&own.kind, &own.namespace) {
         if lease.labels().get(LABEL).is_none_or(|value| value != COMPONENT)
             || !is_expired(&lease.value(), now)
         {

@@ -158,17 +158,17 @@ async fn write(api: &Api, place: &Target, object: Value, fields: &[&str]) -> Res
         return Ok(());
     }
     let is_same = |old: &Value| fields.iter().all(|field| old[field] == object[field]);
-    if api.guess(place).await?.is_some_and(|present| is_same(&present.value())) {
+    if api.guess_object(place).await?.is_some_and(|present| is_same(&present.value())) {
         return Ok(());
     }
     let writer = Writer::apiserver();
     let change = Change::tracked(place, &writer, Aspect::Exact);
-    let modify = |_: &crate::cache::CachedObject, old: &Value| {
+    let modify = |_: &crate::cache::ApiObject, old: &Value| {
         let mut new = old.clone();
         for field in fields {
             new[*field] = object[*field].clone();
         }
         Ok(new)
     };
-    change.run(api, modify).await.map(drop)
+    change.commit(api, modify).await.map(drop)
 }

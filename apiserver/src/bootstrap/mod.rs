@@ -150,7 +150,7 @@ fn target(group: &str, version: &str, plural: &str, namespace: &str, name: &str)
 
 /// Creates what is missing; true if it did.
 async fn ensure(api: &Api, target: &Target, object: Value) -> Result<bool, ApiError> {
-    if api.guess(target).await?.is_some() {
+    if api.guess_object(target).await?.is_some() {
         return Ok(false);
     }
     match create::create(api, target, &Writer::apiserver(), object).await {
@@ -169,7 +169,7 @@ async fn amend(api: &Api, target: &Target, changes: &Value) -> Result<(), ApiErr
 }
 
 async fn ensure_rbac(api: &Api, target: &Target, wanted: Value) -> Result<(), ApiError> {
-    let Some(existing) = api.guess(target).await? else {
+    let Some(existing) = api.guess_object(target).await? else {
         return ensure(api, target, wanted).await.map(drop);
     };
     let Some(repaired) = rbac::reconciled(&existing.value(), &wanted) else { return Ok(()) };

@@ -42,7 +42,7 @@ fn versions(kinds: &Kinds, stored: &Kind) -> Vec<String> {
 
 async fn write(api: &Api, name: &str, entry: &Value) -> Result<(), ApiError> {
     let place = target(GROUP, VERSION, "storageversions", "", name)?;
-    let present = api.guess(&place).await?;
+    let present = api.guess_object(&place).await?;
     if present.is_some_and(|present| items(&present.value(), "/status/storageVersions").contains(entry)) {
         return Ok(());
     }
@@ -51,7 +51,7 @@ async fn write(api: &Api, name: &str, entry: &Value) -> Result<(), ApiError> {
     let status = Target { subresource: "status".to_owned(), ..place };
     let writer = Writer::apiserver();
     let change = Change::tracked(&status, &writer, Aspect::Status);
-    change.run(api, |_, old| Ok(with_entry(old, entry, Timestamp::now()))).await.map(drop)
+    change.commit(api, |_, old| Ok(with_entry(old, entry, Timestamp::now()))).await.map(drop)
 }
 
 fn with_entry(old: &Value, entry: &Value, now: Timestamp) -> Value {

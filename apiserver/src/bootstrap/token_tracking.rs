@@ -22,7 +22,7 @@ pub(super) async fn note_start(api: &Api) -> Result<(), ApiError> {
         "data": { "since": day(Timestamp::now()) },
     });
     let is_day = |text: &str| text.parse::<Date>().is_ok_and(|day| day.to_string() == text);
-    match api.guess(&place).await? {
+    match api.guess_object(&place).await? {
         None => ensure(api, &place, wanted).await.map(drop),
         Some(map) if is_day(text(&map.value(), "/data/since")) => Ok(()),
         Some(_) => amend(api, &place, &wanted).await,

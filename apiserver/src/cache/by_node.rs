@@ -4,21 +4,21 @@ use std::collections::{BTreeSet, HashMap};
 
 use smol_str::SmolStr;
 
-use super::object::CachedObject;
+use super::object::ApiObject;
 use super::topics::node_of;
-use super::window::{Event, EventKind};
+use super::window::{EventKind, ObjectEvent};
 
 #[derive(Default)]
 pub struct ByNode(HashMap<SmolStr, BTreeSet<SmolStr>>);
 
 impl ByNode {
-    pub fn add(&mut self, object: &CachedObject) {
+    pub fn add(&mut self, object: &ApiObject) {
         if let Some(node) = node_of(object) {
             self.0.entry(node.into()).or_default().insert(object.key());
         }
     }
 
-    pub fn apply(&mut self, Event { kind, object, previous, .. }: &Event) {
+    pub fn apply(&mut self, ObjectEvent { kind, object, previous, .. }: &ObjectEvent) {
         let (before, after) =
             (previous.as_deref().and_then(node_of), node_of(object).filter(|_| *kind != EventKind::Deleted));
         if before == after {

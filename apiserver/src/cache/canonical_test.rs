@@ -5,7 +5,7 @@ use balsa_schema::canonicalize;
 use bytes::Bytes;
 use serde_json::{Value, json};
 
-use crate::cache::{CachedObject, encode};
+use crate::cache::{ApiObject, encode};
 
 fn kind(plural: &str) -> &'static Kind {
     lookup_resource("apps", plural).expect("a served kind")
@@ -53,11 +53,10 @@ fn stored_zeros_make_no_new_template() {
             "spec"
         });
         *object.pointer_mut(place).expect("a template") = before.clone();
-        let read = CachedObject::decode(kind(plural), encode::stored(&object), 7).expect("an object");
+        let read = ApiObject::decode(kind(plural), encode::stored(&object), 7).expect("an object");
         assert_eq!(read.value().pointer(place), Some(&now), "{plural}");
         // From then on it stays as it is.
-        let again =
-            CachedObject::decode(kind(plural), read.stored().into_owned().into(), 8).expect("an object");
+        let again = ApiObject::decode(kind(plural), read.stored().into_owned().into(), 8).expect("an object");
         assert_eq!(again.stored(), read.stored(), "{plural}");
     }
 }
@@ -68,7 +67,7 @@ fn canonical_bytes_are_kept_as_they_are() {
         br#"{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"x"},"data":{"a":""},"immutable":false}"#,
     );
     let maps = lookup_resource("", "configmaps").expect("a served kind");
-    let read = CachedObject::decode(maps, bytes.clone(), 1).expect("an object");
+    let read = ApiObject::decode(maps, bytes.clone(), 1).expect("an object");
     assert_eq!(read.stored().as_ptr(), bytes.as_ptr());
     assert!(!canonicalize(maps, &mut read.value()));
 }
@@ -78,6 +77,6 @@ fn a_stored_template_gets_newer_defaults_of_volumes_when_it_is_read() {
     let kind = lookup("apps", "v1", "deployments").expect("deployments");
     let stored =
         r#"{"metadata":{"name":"x"},"spec":{"template":{"spec":{"volumes":[{"image":{"reference":"r"}}]}}}}"#;
-    let read = CachedObject::decode(kind, stored.into(), 1).unwrap().value();
+    let read = ApiObject::decode(kind, stored.into(), 1).unwrap().value();
     assert_eq!(read["spec"]["template"]["spec"]["volumes"][0]["image"]["pullPolicy"], "Always");
 }

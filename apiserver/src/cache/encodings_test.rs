@@ -12,7 +12,7 @@ use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Map, Value, json};
 
-use crate::cache::{CachedObject, encode};
+use crate::cache::{ApiObject, encode};
 use crate::http::render::to_yaml;
 use crate::limits;
 
@@ -214,7 +214,7 @@ fn what_an_older_version_stored_is_repaired_when_it_is_read() {
     ] {
         let kind = kinds::lookup_resource(group, plural).expect("a served kind");
         (stored["apiVersion"], stored["kind"]) = (json!(kind.api_version()), json!(kind.kind));
-        let read = CachedObject::decode(kind, encode::stored(&stored), 1).expect("an object");
+        let read = ApiObject::decode(kind, encode::stored(&stored), 1).expect("an object");
         assert_eq!(read.value().pointer(pointer), Some(&repaired));
         let form = Form::of(&kind.api_version(), &kind.kind).expect("a built-in kind");
         assert_eq!(form.write_item(&read.json(), &mut BytesMut::new()), Ok(()));

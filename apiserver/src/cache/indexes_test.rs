@@ -18,18 +18,20 @@ fn pods() -> (Cache, Arc<ResourceCache>) {
 
 /// `None` deletes the pod if it exists. Returns the revision.
 fn place(pods: &ResourceCache, name: &str, node: Option<&str>) -> u64 {
-    let mut snapshot = Snapshot::clone(&pods.snapshot());
+    let mut snapshot = ResourceSnapshot::clone(&pods.current());
     snapshot.last_change += 1;
     let value = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "namespace": "n", "name": name }, "spec": { "nodeName": node } });
     let pod = Arc::new(
-        CachedObject::with_value(&pods.kind, &value, encode::stored(&value), snapshot.last_change).unwrap(),
+        ApiObject::with_value(&pods.kind, &value, encode::stored(&value), snapshot.last_change).unwrap(),
     );
     let event = match (snapshot.objects.insert(pod.key(), pod.clone()), node) {
         (Some(old), None) => {
             snapshot.objects.remove(&pod.key());
-            Event::new(EventKind::Deleted, Arc::new(old.deleted_at(pod.revision)), Some(old))
+            ObjectEvent::new(EventKind::Deleted, Arc::new(old.deleted_at(pod.revision)), Some(old))
         }
-        (old, _) => Event::new(if old.is_some() { EventKind::Modified } else { EventKind::Added }, pod, old),
+        (old, _) => {
+            ObjectEvent::new(if old.is_some() { EventKind::Modified } else { EventKind::Added }, pod, old)
+        }
     };
     pods.publish(vec![Arc::new(event)], snapshot);
     pods.last_change()
@@ -58,13 +60,13 @@ fn watches_lists_and_trackers_agree_with_a_scan() {
                 random.random_range(0..9).to_string(),
                 [Some("a"), Some("b"), Some(""), None][random.random_range(0..4)],
             );
-            let was_there = pods.snapshot().get("n", &name).is_some_and(|pod| node_of(&pod) == Some("a"));
+            let was_there = pods.current().get("n", &name).is_some_and(|pod| node_of(&pod) == Some("a"));
             expected.extend(Some(place(&pods, &name, node)).filter(|_| was_there || node == Some("a")));
         }
         assert_eq!(news.borrow_and_update().has_changed(), !expected.is_empty(), "round {round}");
         assert_eq!(read(&pods, &topic, &mut position), Some(expected), "round {round}");
 
-        let all = pods.snapshot();
+        let all = pods.current();
         let scanned = all.iter("", None).filter(|pod| node_of(pod) == Some("a")).map(|pod| pod.revision);
         assert!(
             pods.snapshot_about(Some(&topic)).iter("", None).map(|pod| pod.revision).eq(scanned),
@@ -94,7 +96,7 @@ fn a_watcher_is_lost_only_with_an_event_of_its_own() {
     assert!(!news.has_changed().unwrap());
     assert_eq!(read(&pods, &busy, &mut { position }), None);
     assert_eq!(read(&pods, &quiet, &mut position), Some(Vec::new()));
-    pods.reset(Snapshot::clone(&pods.snapshot()));
+    pods.reset(ResourceSnapshot::clone(&pods.current()));
     assert!(news.has_changed().unwrap());
     assert_eq!(read(&pods, &quiet, &mut position), None);
     assert_eq!(pods.snapshot_about(Some(&Topic::Node("a".into()))).objects.len(), 2);

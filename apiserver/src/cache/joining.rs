@@ -18,7 +18,7 @@ use smol_str::SmolStr;
 use tokio::sync::oneshot;
 
 use super::reflector::{locate, put, remove};
-use super::{Cache, ResourceCache, Snapshot};
+use super::{Cache, ResourceCache, ResourceSnapshot};
 use crate::limits;
 use crate::storage::{Store, prefix_end};
 
@@ -61,7 +61,7 @@ impl Cache {
             let (begun, has_begun) = oneshot::channel();
             self.command(Command::Begin { prefix: prefix.clone(), begun }).await?;
             has_begun.await.map_err(|_| stopping())?;
-            let resource = Arc::new(ResourceCache::new(&prefix, kind.clone()).packing(self.inner.packs));
+            let resource = Arc::new(ResourceCache::new(&prefix, kind.clone()));
             let snapshot = read(store, &resource).await?;
             let revision = snapshot.last_change;
             resource.reset(snapshot);
@@ -122,7 +122,7 @@ impl Cache {
 
 /// Applies the events that are newer than the resource's state. Nobody watches it yet.
 fn catch_up(resource: &ResourceCache, store_prefix: &str, events: &[StoreEvent]) {
-    let mut snapshot = Snapshot::clone(&resource.snapshot());
+    let mut snapshot = ResourceSnapshot::clone(&resource.current());
     let start = snapshot.last_change;
     for event in events {
         let Some(kv) = event.kv.as_ref().filter(|kv| kv.mod_revision as u64 > start) else { continue };
@@ -142,11 +142,11 @@ fn key_within<'k>(store_prefix: &str, prefix: &str, key: &'k [u8]) -> Option<&'k
 }
 
 /// All objects of one revision.
-pub(super) async fn read(store: &Store, resource: &ResourceCache) -> Result<Snapshot, ApiError> {
+pub(super) async fn read(store: &Store, resource: &ResourceCache) -> Result<ResourceSnapshot, ApiError> {
     let store_prefix = store.prefix();
     let mut start = format!("{store_prefix}{}/", resource.prefix).into_bytes();
     let end = prefix_end(&start);
-    let mut snapshot = Snapshot::default();
+    let mut snapshot = ResourceSnapshot::default();
     loop {
         let page = store.range(start, end.clone(), limits::FILL_PAGE_KEYS, snapshot.last_change).await;
         let page = page.map_err(|error| {
@@ -172,23 +172,23 @@ fn stopping() -> ApiError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cache::CachedObject;
+    use crate::cache::ApiObject;
 
     #[test]
     fn a_request_that_holds_a_replaced_resource_sees_its_objects_and_cannot_watch_it() {
         let kind = balsa_kinds::kinds::lookup("", "v1", "namespaces").unwrap();
         let filled = |name: &str| {
             let json = serde_json::json!({ "metadata": { "name": name } }).to_string();
-            let object = Arc::new(CachedObject::decode(kind, json.into(), 5).unwrap());
+            let object = Arc::new(ApiObject::decode(kind, json.into(), 5).unwrap());
             Cache::of_objects(kind, [object].into_iter(), 5)
         };
         let cache = filled("first");
         let held = cache.resource(kind).unwrap();
         for name in ["second", "third"] {
             cache.replace(&held.prefix, filled(name).resource(kind));
-            assert!(held.snapshot().get("", name).is_some());
+            assert!(held.current().get("", name).is_some());
         }
         let mut position = held.position_after(5).unwrap();
-        assert!(held.read(&mut position, &mut Vec::new()).is_err());
+        assert!(held.read_about(None, &mut position, &mut Vec::new()).is_err());
     }
 }

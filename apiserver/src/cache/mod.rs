@@ -7,7 +7,7 @@
 //! - Not promised: that history reaches back to any revision. A watcher whose position has left the window is
 //!   ended; it never skips.
 //! - Never: an object that is missing because it cannot be read. Its resource has an error in place of a list
-//!   ([`Snapshot::complete`]), its watchers are ended, and the server is not ready.
+//!   ([`ResourceSnapshot::complete`]), its watchers are ended, and the server is not ready.
 //!
 //! In: one etcd watch over the whole prefix (`reflector`), demultiplexed by key. Out: ordered snapshots for
 //! lists, windows for watches, `wait_for` for reads that must see a revision.
@@ -23,7 +23,7 @@ pub mod object;
 mod own_writes;
 mod reflector;
 pub mod resource;
-mod stored;
+pub(crate) mod stored;
 pub(crate) mod topics;
 pub(crate) mod track;
 pub mod window;
@@ -52,22 +52,42 @@ use crate::limits;
 use crate::storage::Override;
 use joining::Command;
 
-pub use object::CachedObject;
+pub use crate::compat::cache::*;
+pub use object::ApiObject;
 pub use reflector::Reflector;
-pub use resource::{ResourceCache, Size, Snapshot, Unreadable};
-pub use window::{Event, EventKind, Position};
+pub use resource::{ResourceCache, ResourceSnapshot, Size, Unreadable};
+pub use window::{EventKind, ObjectEvent, Position};
 
 /// Reads of other parts (admission, authorization, allocation): never touches the network.
+///
+/// The server calls `object`, `objects` and `events_from`. They succeed `get`, `list` and `events`, which unpack each object.
 pub trait Reader: Send + Sync {
     fn get(&self, kind: &Kind, namespace: &str, name: &str) -> Option<Arc<CachedObject>>;
     /// Ordered by namespace and name; an empty namespace lists all.
     fn list(&self, kind: &Kind, namespace: &str) -> Vec<Arc<CachedObject>>;
     /// Equal means that no object of the kind has changed, also if the store went back to an earlier revision.
     fn version(&self, kind: &Kind) -> u64;
+
     /// Returns the events of a built-in kind from `position` on, and moves it to their end. After `None`, the caller must list.
     fn events(&self, _kind: &Kind, _position: &mut Option<Position>) -> Option<Vec<Arc<Event>>> {
         None
     }
+
+    #[doc(hidden)]
+    fn object(&self, kind: &Kind, namespace: &str, name: &str) -> Option<Arc<ApiObject>> {
+        self.get(kind, namespace, name).map(convert)
+    }
+
+    #[doc(hidden)]
+    fn objects(&self, kind: &Kind, namespace: &str) -> Vec<Arc<ApiObject>> {
+        convert_all(self.list(kind, namespace))
+    }
+
+    #[doc(hidden)]
+    fn events_from(&self, kind: &Kind, position: &mut Option<Position>) -> Option<Vec<Arc<ObjectEvent>>> {
+        self.events(kind, position).map(convert_all)
+    }
+
     /// An error if `list` leaves out an object that cannot be read.
     fn complete(&self, _kind: &Kind) -> Result<(), ApiError> {
         Ok(())
@@ -80,9 +100,9 @@ pub(crate) fn core_object(
     plural: &str,
     namespace: &str,
     name: &str,
-) -> Result<Arc<CachedObject>, ApiError> {
+) -> Result<Arc<ApiObject>, ApiError> {
     let kind = balsa_kinds::kinds::lookup("", "v1", plural).ok_or_else(ApiError::unknown_resource)?;
-    if let Some(object) = reader.get(kind, namespace, name) {
+    if let Some(object) = reader.object(kind, namespace, name) {
         return Ok(object);
     }
     reader.complete(kind)?;
@@ -101,7 +121,6 @@ pub struct Cache {
 struct Inner {
     /// The caches of the stores of `--etcd-servers-overrides`.
     others: Vec<Cache>,
-    packs: bool,
     has_early_kinds: AtomicBool,
     /// Only the reflector changes which there are.
     resources: ArcSwap<Resources>,
@@ -120,15 +139,11 @@ struct Inner {
 impl Cache {
     /// An empty cache for every stored kind; a [`Reflector`] fills it.
     pub fn new(kinds: &[Arc<Kind>]) -> Cache {
-        Cache::build(kinds, &[], false)
+        Cache::with_overrides(kinds, &[])
     }
 
-    /// The cache of a server, which packs its objects. [Each](Self::each) cache needs a reflector of its own.
+    /// [Each](Self::each) cache needs a reflector of its own.
     pub(crate) fn with_overrides(kinds: &[Arc<Kind>], overrides: &[Override]) -> Cache {
-        Cache::build(kinds, overrides, true)
-    }
-
-    fn build(kinds: &[Arc<Kind>], overrides: &[Override], packs: bool) -> Cache {
         let mut kinds = kinds.to_vec();
         let others = overrides
             .iter()
@@ -136,7 +151,7 @@ impl Cache {
                 let moved = kinds.extract_if(.., |kind| {
                     kind.prefix().is_some_and(|prefix| other.prefixes.contains(&prefix))
                 });
-                Cache::build(&Vec::from_iter(moved), &[], packs)
+                Cache::new(&Vec::from_iter(moved))
             })
             .collect();
         let mut resources = Resources::new();
@@ -147,10 +162,7 @@ impl Cache {
                 .conversion
                 .and_then(|to| balsa_kinds::kinds::lookup(to.hub_group, to.hub_version, &kind.plural));
             let kind = hub.unwrap_or(kind);
-            resources.insert(
-                SmolStr::new(prefix),
-                Arc::new(ResourceCache::new(prefix, kind.clone()).packing(packs)),
-            );
+            resources.insert(SmolStr::new(prefix), Arc::new(ResourceCache::new(prefix, kind.clone())));
         }
         let (revision, _) = watch::channel(0);
         let (commands, inbox) = mpsc::channel(limits::CACHE_COMMANDS);
@@ -158,7 +170,6 @@ impl Cache {
         Cache {
             inner: Arc::new(Inner {
                 others,
-                packs,
                 resources: ArcSwap::from_pointee(resources),
                 revision,
                 progress_wanted,
@@ -174,13 +185,13 @@ impl Cache {
     #[cfg(test)]
     pub(crate) fn of_objects(
         kind: &Kind,
-        objects: impl Iterator<Item = Arc<CachedObject>>,
+        objects: impl Iterator<Item = Arc<ApiObject>>,
         revision: u64,
     ) -> Cache {
         let cache = Cache::new(balsa_kinds::kinds::all());
         let objects = objects.map(|object| (object.key(), object)).collect();
         let resource = cache.resource(kind).expect("a stored kind");
-        resource.reset(Snapshot { objects, last_change: revision, ..Snapshot::default() });
+        resource.reset(ResourceSnapshot { objects, last_change: revision, ..ResourceSnapshot::default() });
         cache.inner.revision.send_replace(revision);
         cache
     }
@@ -201,7 +212,7 @@ impl Cache {
     }
 
     /// Call this before `object` is written. Custom resources are left out, since their schema may change meanwhile.
-    pub(crate) fn expect(&self, kind: &Kind, object: &CachedObject) {
+    pub(crate) fn expect(&self, kind: &Kind, object: &ApiObject) {
         if let Some(resource) = self.resource(kind).filter(|_| kind.custom.is_none()) {
             resource.own_writes.lock().add(object.clone());
         }
@@ -229,7 +240,7 @@ impl Cache {
         let resources = self.resources();
         // Whether the server is ready does not depend on what definitions bring.
         let mut own = resources.values().filter(|resource| resource.kind.custom.is_none());
-        own.find_map(|resource| resource.snapshot().unreadable.values().next().cloned())
+        own.find_map(|resource| resource.current().unreadable.values().next().cloned())
     }
 
     pub async fn wait_filled(&self) {
@@ -283,25 +294,31 @@ impl Cache {
 }
 
 impl Reader for Cache {
+    released_reads!();
+
     fn events(&self, kind: &Kind, position: &mut Option<Position>) -> Option<Vec<Arc<Event>>> {
+        self.events_from(kind, position).map(convert_all)
+    }
+
+    fn events_from(&self, kind: &Kind, position: &mut Option<Position>) -> Option<Vec<Arc<ObjectEvent>>> {
         self.resource(kind)?.read_to_end(position)
     }
 
-    fn get(&self, kind: &Kind, namespace: &str, name: &str) -> Option<Arc<CachedObject>> {
-        self.resource(kind)?.snapshot().get(namespace, name)
+    fn object(&self, kind: &Kind, namespace: &str, name: &str) -> Option<Arc<ApiObject>> {
+        self.resource(kind)?.current().get(namespace, name)
     }
 
-    fn list(&self, kind: &Kind, namespace: &str) -> Vec<Arc<CachedObject>> {
+    fn objects(&self, kind: &Kind, namespace: &str) -> Vec<Arc<ApiObject>> {
         let Some(resource) = self.resource(kind) else { return Vec::new() };
-        resource.snapshot().iter(namespace, None).cloned().collect()
+        resource.current().iter(namespace, None).cloned().collect()
     }
 
     fn version(&self, kind: &Kind) -> u64 {
-        self.resource(kind).map_or(0, |resource| resource.snapshot().version)
+        self.resource(kind).map_or(0, |resource| resource.current().version)
     }
 
     fn complete(&self, kind: &Kind) -> Result<(), ApiError> {
         self.require_loaded(kind)?;
-        self.resource(kind).map_or(Ok(()), |resource| resource.snapshot().complete())
+        self.resource(kind).map_or(Ok(()), |resource| resource.current().complete())
     }
 }

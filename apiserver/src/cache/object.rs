@@ -1,7 +1,5 @@
 //! One object as the cache holds it: its stored bytes, and what selectors and watches need, extracted once.
 
-#![expect(clippy::disallowed_fields, reason = "this module packs them")]
-
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -19,6 +17,7 @@ use super::encode;
 use super::fields::Fields;
 use super::kept_item::KeptItem;
 use super::stored::{self, DecodeError};
+pub use crate::compat::cache::object::*;
 
 /// What precedes the members of `metadata` in stored bytes.
 const METADATA: &[u8] = b"\"metadata\":{";
@@ -28,43 +27,47 @@ const NAME: &str = "metadata.name";
 const NAMESPACE: &str = "metadata.namespace";
 
 #[derive(Debug, Clone)]
-pub struct CachedObject {
-    /// JSON as this server stores it: without `metadata.resourceVersion`.
-    /// It is empty if the object is packed, which happens only in the private cache of a running server.
-    pub bytes: Bytes,
-    packed: Option<Packed>,
+#[doc(hidden)]
+pub struct ApiObject {
+    pub(crate) content: Content,
     /// The mod revision; for the object of a DELETED event, that of the deletion. 0: never stored (dry run).
     pub revision: u64,
     /// Empty for cluster-scoped objects.
     pub namespace: SmolStr,
     pub name: SmolStr,
     pub uid: SmolStr,
-    /// It is empty in the private cache of a running server, whose objects share their labels.
-    pub labels: BTreeMap<String, String>,
-    shared_labels: Option<Arc<BTreeMap<String, String>>>,
-    /// The store holds other bytes than `bytes`: protobuf, another version, or a form without today's defaults.
+    /// Objects with equal labels share them. `None` stands for no labels.
+    pub(crate) shared_labels: Option<Arc<BTreeMap<String, String>>>,
+    /// The store holds other bytes than `content`: protobuf, another version, or a form without today's defaults.
     pub has_stale_encoding: bool,
     /// Selectable fields other than name and namespace.
     fields: Fields,
     /// Only `apiVersion` and `kind` precede `metadata`.
     has_usual_head: bool,
-    /// Where the members of `metadata` begin in `bytes`.
+    /// Where the members of `metadata` begin in the JSON.
     splice_at: usize,
     /// What it takes as an item of a protobuf list, once it has been one.
     pub item_bytes: OnceLock<usize>,
     pub(crate) item: OnceLock<Arc<KeptItem>>,
 }
 
-impl CachedObject {
+/// JSON as this server stores it: without `metadata.resourceVersion`.
+#[derive(Debug, Clone)]
+pub(crate) enum Content {
+    Plain(Bytes),
+    Packed(Packed),
+}
+
+impl ApiObject {
     /// Parses stored bytes once, whoever stored them; the parsed form is dropped again. Objects that an older version stored in
     /// another than the canonical form are held and served in that.
-    pub fn decode(kind: &Kind, bytes: Bytes, revision: u64) -> Result<CachedObject, DecodeError> {
+    pub fn decode(kind: &Kind, bytes: Bytes, revision: u64) -> Result<ApiObject, DecodeError> {
         let in_store = bytes.clone();
         let (mut value, bytes) = stored::read(kind, bytes)?;
         let is_changed = kind.custom.is_none() && canonicalize(kind, &mut value);
         let bytes = if is_changed { encode::stored(&value) } else { bytes };
         let has_stale_encoding = bytes != in_store;
-        Ok(CachedObject { has_stale_encoding, ..Self::with_value(kind, &value, bytes, revision)? })
+        Ok(ApiObject { has_stale_encoding, ..Self::with_value(kind, &value, bytes, revision)? })
     }
 
     /// As `decode`, for a caller that holds the parsed form already.
@@ -73,23 +76,21 @@ impl CachedObject {
         value: &Value,
         bytes: Bytes,
         revision: u64,
-    ) -> Result<CachedObject, DecodeError> {
+    ) -> Result<ApiObject, DecodeError> {
         let metadata = &value["metadata"];
         let text = |name: &str| SmolStr::new(metadata[name].as_str().unwrap_or_default());
         let splice_at = metadata_start(&bytes).ok_or(DecodeError::NoMetadata)?;
         let names = bytes[..splice_at - METADATA.len()].split(|byte| *byte == b'"').skip(1).step_by(4);
-        Ok(CachedObject {
+        Ok(ApiObject {
             splice_at,
             has_usual_head: names.eq([&b"apiVersion"[..], b"kind"]),
-            packed: None,
             item: OnceLock::new(),
-            bytes,
+            content: Content::Plain(bytes),
             revision,
             namespace: text("namespace"),
             name: text("name"),
             uid: text("uid"),
-            labels: labels_of(metadata),
-            shared_labels: None,
+            shared_labels: Some(labels_of(metadata)).filter(|labels| !labels.is_empty()).map(Arc::new),
             has_stale_encoding: false,
             fields: fields_of(kind, value),
             item_bytes: OnceLock::new(),
@@ -97,40 +98,53 @@ impl CachedObject {
     }
 
     /// Shares what it can with the objects that have the nearest names.
-    pub(super) fn pack(&mut self, packer: &mut Packer, near: &[Option<&Arc<CachedObject>>]) {
+    pub(super) fn pack(&mut self, packer: &mut Packer, near: &[Option<&Arc<ApiObject>>]) {
         let near = near.iter().flatten();
         if let Some(other) = near.clone().next() {
             self.fields.share_names(&other.fields);
         }
-        if !self.labels.is_empty() {
-            let own = std::mem::take(&mut self.labels);
-            let equal = near.clone().flat_map(|other| &other.shared_labels).find(|labels| ***labels == own);
-            self.shared_labels = Some(equal.cloned().unwrap_or_else(|| Arc::new(own)));
+        if let Some(equal) = near.clone().find(|other| other.shared_labels == self.shared_labels) {
+            self.shared_labels.clone_from(&equal.shared_labels);
         }
-        self.packed = packer
-            .pack(&self.bytes, near.map(|other| other.packed.as_ref().map_or(&other.bytes, Packed::model)));
-        if self.packed.is_some() {
-            self.bytes = Bytes::new();
+        let models = near.map(|other| match &other.content {
+            Content::Plain(bytes) => bytes,
+            Content::Packed(packed) => packed.model(),
+        });
+        if let Content::Plain(bytes) = &self.content
+            && let Some(packed) = packer.pack(bytes, models)
+        {
+            self.content = Content::Packed(packed);
         }
     }
 
     /// Returns the object that the store has accepted, if it has these bytes. They replace the writer's, which have spare capacity.
-    pub(super) fn confirmed(self, bytes: &Bytes, revision: u64) -> Option<CachedObject> {
-        (self.bytes == bytes).then(|| CachedObject { bytes: bytes.clone(), revision, ..self })
+    pub(super) fn confirmed(self, bytes: &Bytes, revision: u64) -> Option<ApiObject> {
+        self.is_stored_as(bytes).then(|| ApiObject {
+            content: Content::Plain(bytes.clone()),
+            revision,
+            ..self
+        })
     }
 
     /// JSON as this server stores it.
     pub(crate) fn stored(&self) -> Cow<'_, [u8]> {
-        self.packed.as_ref().map_or(Cow::Borrowed(&self.bytes), |packed| packed.unpack().into())
+        match &self.content {
+            Content::Plain(bytes) => Cow::Borrowed(bytes),
+            Content::Packed(packed) => packed.unpack().into(),
+        }
     }
 
     pub(crate) fn labels(&self) -> &BTreeMap<String, String> {
-        self.shared_labels.as_deref().unwrap_or(&self.labels)
+        static NONE: BTreeMap<String, String> = BTreeMap::new();
+        self.shared_labels.as_deref().unwrap_or(&NONE)
     }
 
     /// The length of [`Self::stored`].
     pub(crate) fn size(&self) -> usize {
-        self.packed.as_ref().map_or(self.bytes.len(), Packed::unpacked_length)
+        match &self.content {
+            Content::Plain(bytes) => bytes.len(),
+            Content::Packed(packed) => packed.unpacked_length(),
+        }
     }
 
     pub(crate) fn is_stored_as(&self, bytes: &[u8]) -> bool {
@@ -143,11 +157,6 @@ impl CachedObject {
         let said = stored.strip_prefix(b"{\"apiVersion\":\"");
         said.and_then(|rest| rest.strip_prefix(api_version.as_bytes()))
             .is_some_and(|rest| rest.starts_with(b"\""))
-    }
-
-    /// The text of `metadata`, as it is stored.
-    pub fn metadata_text(&self) -> &str {
-        self.metadata_in(&self.bytes)
     }
 
     pub(crate) fn read_metadata<T>(&self, read: impl FnOnce(&str) -> T) -> T {
@@ -166,15 +175,15 @@ impl CachedObject {
             .deleted)
     }
 
-    fn metadata_in<'s>(&self, stored: &'s [u8]) -> &'s str {
+    pub(crate) fn metadata_in<'s>(&self, stored: &'s [u8]) -> &'s str {
         const PARSED: &str = "decode has parsed these bytes";
         let mut reader = serde_json::Deserializer::from_slice(&stored[self.splice_at - 1..]);
         <&RawValue>::deserialize(&mut reader).expect(PARSED).get()
     }
 
     /// The same state at the revision of its deletion, as DELETED events show it.
-    pub fn deleted_at(&self, revision: u64) -> CachedObject {
-        CachedObject { revision, item_bytes: OnceLock::new(), item: OnceLock::new(), ..self.clone() }
+    pub fn deleted_at(&self, revision: u64) -> ApiObject {
+        ApiObject { revision, item_bytes: OnceLock::new(), item: OnceLock::new(), ..self.clone() }
     }
 
     /// Ordering key within a resource: the key in etcd without its prefix.

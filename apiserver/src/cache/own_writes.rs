@@ -7,17 +7,17 @@ use std::collections::HashMap;
 use bytes::Bytes;
 use smol_str::SmolStr;
 
-use super::CachedObject;
+use super::ApiObject;
 use crate::limits::OWN_WRITES_BYTES;
 
 #[derive(Default)]
 pub(super) struct OwnWrites {
-    objects: HashMap<SmolStr, CachedObject>,
+    objects: HashMap<SmolStr, ApiObject>,
     bytes: usize,
 }
 
 impl OwnWrites {
-    pub fn add(&mut self, object: CachedObject) {
+    pub fn add(&mut self, object: ApiObject) {
         self.bytes += object.size();
         self.bytes -= self.objects.insert(object.key(), object).map_or(0, |replaced| replaced.size());
         // Failed writes have no event, and leave only this way.
@@ -26,7 +26,7 @@ impl OwnWrites {
         }
     }
 
-    pub fn take(&mut self, key: &str, stored: &Bytes, revision: u64) -> Option<CachedObject> {
+    pub fn take(&mut self, key: &str, stored: &Bytes, revision: u64) -> Option<ApiObject> {
         let object = self.objects.remove(key)?;
         self.bytes -= object.size();
         object.confirmed(stored, revision)
@@ -42,7 +42,7 @@ mod tests {
         let object = |name: usize, data: &str| {
             let value = serde_json::json!({"metadata": {"name": name.to_string()}, "data": {"a": data}});
             let kind = balsa_kinds::kinds::lookup("", "v1", "configmaps").unwrap();
-            CachedObject::with_value(kind, &value, crate::cache::encode::stored(&value), 0).unwrap()
+            ApiObject::with_value(kind, &value, crate::cache::encode::stored(&value), 0).unwrap()
         };
         let mut writes = OwnWrites::default();
         for (stored, revision) in [("ours", Some(7)), ("another server's", None)] {

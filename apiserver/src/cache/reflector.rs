@@ -22,9 +22,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::Cache;
 use super::joining::{Command, Joining};
-use super::object::CachedObject;
-use super::resource::{ResourceCache, Snapshot, Unreadable};
-use super::window::{Event, EventKind};
+use super::object::ApiObject;
+use super::resource::{ResourceCache, ResourceSnapshot, Unreadable};
+use super::window::{EventKind, ObjectEvent};
 use crate::limits;
 use crate::storage::{Store, StoreError};
 
@@ -68,8 +68,8 @@ fn digest(value: &[u8]) -> u64 {
 /// A resource that a batch of events changes.
 struct Touched {
     resource: Arc<ResourceCache>,
-    snapshot: Snapshot,
-    events: Vec<Arc<Event>>,
+    snapshot: ResourceSnapshot,
+    events: Vec<Arc<ObjectEvent>>,
     /// An object became unreadable: there is no event that says so.
     ends_watchers: bool,
 }
@@ -116,7 +116,7 @@ impl Reflector {
         self.cache.load_early(&self.store).await.map_err(|error| StoreError::Other(error.to_string()))?;
         let prefix = self.store.prefix().to_owned();
         let resources = self.cache.resources().clone();
-        let mut snapshots: HashMap<SmolStr, Snapshot> = HashMap::new();
+        let mut snapshots: HashMap<SmolStr, ResourceSnapshot> = HashMap::new();
         self.witness = None;
         self.joining.clear();
         let end = crate::storage::prefix_end(prefix.as_bytes());
@@ -145,7 +145,7 @@ impl Reflector {
         }
         for resource in resources.values() {
             let snapshot = snapshots.remove(&resource.prefix).unwrap_or_default();
-            resource.reset(Snapshot { last_change: revision, ..snapshot });
+            resource.reset(ResourceSnapshot { last_change: revision, ..snapshot });
         }
         self.cache.inner.revision.send_replace(revision);
         tracing::debug!(revision, "watch cache filled");
@@ -307,7 +307,7 @@ impl Reflector {
             let Some((resource, _, key)) = locate(&resources, self.store.prefix(), &kv.key) else { continue };
             let touched = touched.entry(resource.prefix.clone()).or_insert_with(|| Touched {
                 resource: resource.clone(),
-                snapshot: Snapshot::clone(&resource.snapshot()),
+                snapshot: ResourceSnapshot::clone(&resource.current()),
                 events: Vec::new(),
                 ends_watchers: false,
             });
@@ -351,16 +351,16 @@ pub(super) fn locate<'r, 'k, V>(
 
 /// None if the value cannot be read; the snapshot then says so.
 pub(super) fn put(
-    snapshot: &mut Snapshot,
+    snapshot: &mut ResourceSnapshot,
     resource: &ResourceCache,
     key: &str,
     kv: &KeyValue,
-) -> Option<Event> {
+) -> Option<ObjectEvent> {
     let key = SmolStr::new(key);
     // A copy: the value is a slice of the whole response, which would live as long as any object of it.
     let value = Bytes::copy_from_slice(&kv.value);
     let own = resource.own_writes.lock().take(&key, &value, kv.mod_revision as u64);
-    let decode = || CachedObject::decode(&resource.kind, value.clone(), kv.mod_revision as u64);
+    let decode = || ApiObject::decode(&resource.kind, value.clone(), kv.mod_revision as u64);
     if cfg!(quick_build) && own.is_some() {
         let is_same = decode().is_ok_and(|read| read.is_stored_as(&value));
         assert!(is_same, "other servers would read {value:?} differently");
@@ -373,7 +373,7 @@ pub(super) fn put(
             let previous = snapshot.objects.insert(key, object.clone());
             snapshot.count_bytes(previous.as_deref(), Some(&object));
             let kind = if previous.is_some() { EventKind::Modified } else { EventKind::Added };
-            Some(Event::new(kind, object, previous))
+            Some(ObjectEvent::new(kind, object, previous))
         }
         Err(error) => {
             let full_key = String::from_utf8_lossy(&kv.key).into_owned();
@@ -386,10 +386,10 @@ pub(super) fn put(
     }
 }
 
-pub(super) fn remove(snapshot: &mut Snapshot, key: &str, revision: u64) -> Option<Event> {
+pub(super) fn remove(snapshot: &mut ResourceSnapshot, key: &str, revision: u64) -> Option<ObjectEvent> {
     snapshot.unreadable.remove(key);
     let previous = snapshot.objects.remove(key)?;
     snapshot.count_bytes(Some(&previous), None);
     let object = Arc::new(previous.deleted_at(revision));
-    Some(Event::new(EventKind::Deleted, object, Some(previous)))
+    Some(ObjectEvent::new(EventKind::Deleted, object, Some(previous)))
 }

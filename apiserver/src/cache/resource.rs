@@ -16,11 +16,13 @@ use smol_str::SmolStr;
 use tokio::sync::watch;
 
 use super::by_node::ByNode;
-use super::object::{CachedObject, object_key};
+use super::object::{ApiObject, object_key};
 use super::topics::Topic;
-use super::window::{Event, Lost, Position, Window};
+use super::window::{EventWindow, Lost, ObjectEvent, Position};
+pub use crate::compat::cache::resource::*;
 
-pub type Objects = OrdMap<SmolStr, Arc<CachedObject>>;
+#[doc(hidden)]
+pub type ObjectMap = OrdMap<SmolStr, Arc<ApiObject>>;
 
 /// An object in the store that is none to this server. Its resource cannot be listed until it is repaired or removed.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -33,8 +35,9 @@ pub struct Unreadable {
 
 /// All objects of a resource right after `last_change`.
 #[derive(Debug, Clone, Default)]
-pub struct Snapshot {
-    pub objects: Objects,
+#[doc(hidden)]
+pub struct ResourceSnapshot {
+    pub objects: ObjectMap,
     /// Of all objects together, as they are stored.
     pub bytes: u64,
     /// By the object's key; none of them is in `objects`.
@@ -46,7 +49,7 @@ pub struct Snapshot {
     pub version: u64,
 }
 
-impl Snapshot {
+impl ResourceSnapshot {
     /// An error if something is missing from `objects`: who lists or watches must not take it for absent.
     pub fn complete(&self) -> Result<(), ApiError> {
         match self.unreadable.get_min() {
@@ -56,12 +59,12 @@ impl Snapshot {
     }
 
     /// One object has taken the place of another.
-    pub(super) fn count_bytes(&mut self, old: Option<&CachedObject>, new: Option<&CachedObject>) {
-        let bytes = |object: Option<&CachedObject>| object.map_or(0, |object| object.size() as u64);
+    pub(super) fn count_bytes(&mut self, old: Option<&ApiObject>, new: Option<&ApiObject>) {
+        let bytes = |object: Option<&ApiObject>| object.map_or(0, |object| object.size() as u64);
         self.bytes = (self.bytes + bytes(new)).saturating_sub(bytes(old));
     }
 
-    pub fn get(&self, namespace: &str, name: &str) -> Option<Arc<CachedObject>> {
+    pub fn get(&self, namespace: &str, name: &str) -> Option<Arc<ApiObject>> {
         self.objects.get(&object_key(namespace, name)).cloned()
     }
 
@@ -70,18 +73,26 @@ impl Snapshot {
         &'s self,
         namespace: &str,
         after: Option<&str>,
-    ) -> impl Iterator<Item = &'s Arc<CachedObject>> + use<'s> {
-        let prefix =
-            if namespace.is_empty() { SmolStr::default() } else { smol_str::format_smolstr!("{namespace}/") };
-        let start = match after {
-            Some(after) => Bound::Excluded(SmolStr::new(after)),
-            None => Bound::Included(prefix.clone()),
-        };
-        self.objects
-            .range((start, Bound::Unbounded))
-            .take_while(move |(key, _)| key.starts_with(prefix.as_str()))
-            .map(|(_, object)| object)
+    ) -> impl Iterator<Item = &'s Arc<ApiObject>> + use<'s> {
+        in_namespace(&self.objects, namespace, after)
     }
+}
+
+pub(crate) fn in_namespace<'s, T>(
+    objects: &'s OrdMap<SmolStr, T>,
+    namespace: &str,
+    after: Option<&str>,
+) -> impl Iterator<Item = &'s T> + use<'s, T> {
+    let prefix =
+        if namespace.is_empty() { SmolStr::default() } else { smol_str::format_smolstr!("{namespace}/") };
+    let start = match after {
+        Some(after) => Bound::Excluded(SmolStr::new(after)),
+        None => Bound::Included(prefix.clone()),
+    };
+    objects
+        .range((start, Bound::Unbounded))
+        .take_while(move |(key, _)| key.starts_with(prefix.as_str()))
+        .map(|(_, object)| object)
 }
 
 /// All objects of a resource.
@@ -107,7 +118,7 @@ pub struct ResourceCache {
 }
 
 /// Frees a large snapshot on another thread, so that a server that restarts exits sooner.
-struct Current(ArcSwap<Snapshot>);
+struct Current(ArcSwap<ResourceSnapshot>);
 
 impl Drop for Current {
     fn drop(&mut self) {
@@ -120,7 +131,7 @@ impl Drop for Current {
 }
 
 struct Indexes {
-    window: Window,
+    window: EventWindow,
     by_node: ByNode,
 }
 
@@ -128,24 +139,20 @@ impl ResourceCache {
     pub fn new(prefix: &str, kind: Arc<Kind>) -> ResourceCache {
         ResourceCache {
             own_writes: Default::default(),
-            packer: None,
+            // Secrets are never packed: a deleted one would stay in memory as a model.
+            packer: (!kind.is("", "secrets")).then(Mutex::default),
             prefix: SmolStr::new(prefix),
             kind,
             snapshot: Current(ArcSwap::default()),
-            indexes: Mutex::new(Indexes { window: Window::new(0), by_node: ByNode::default() }),
+            indexes: Mutex::new(Indexes { window: EventWindow::new(0), by_node: ByNode::default() }),
             news: watch::channel(0).0,
             events: AtomicU64::new(0),
             successor: OnceLock::new(),
         }
     }
 
-    /// Secrets are never packed: a deleted one would stay in memory as a model.
-    pub(super) fn packing(self, packs: bool) -> ResourceCache {
-        ResourceCache { packer: (packs && !self.kind.is("", "secrets")).then(Mutex::default), ..self }
-    }
-
     /// Call this before the object enters `objects`.
-    pub(super) fn pack(&self, object: &mut CachedObject, key: &str, objects: &Objects) {
+    pub(super) fn pack(&self, object: &mut ApiObject, key: &str, objects: &ObjectMap) {
         let Some(packer) = &self.packer else { return };
         let near =
             [objects.get_prev(key), objects.range::<_, str>((Bound::Excluded(key), Bound::Unbounded)).next()];
@@ -153,11 +160,11 @@ impl ResourceCache {
     }
 
     /// The objects at a revision that the cache has passed, if the window reaches back to it.
-    pub(crate) fn snapshot_at(&self, revision: u64) -> Option<Snapshot> {
+    pub(crate) fn snapshot_at(&self, revision: u64) -> Option<ResourceSnapshot> {
         let (mut snapshot, later) = {
             let window = &self.indexes.lock().window;
             (
-                Snapshot::clone(&self.snapshot.0.load()),
+                ResourceSnapshot::clone(&self.snapshot.0.load()),
                 window.all_from(window.position_after(revision).ok()?)?,
             )
         };
@@ -170,14 +177,14 @@ impl ResourceCache {
         self.successor.get().is_none().then_some(snapshot)
     }
 
-    pub fn snapshot(&self) -> Arc<Snapshot> {
+    pub(crate) fn current(&self) -> Arc<ResourceSnapshot> {
         // Loaded first, because `retire` empties it after setting the successor.
         let own = self.snapshot.0.load_full();
-        self.successor.get().and_then(Option::as_ref).map_or(own, |successor| successor.snapshot())
+        self.successor.get().and_then(Option::as_ref).map_or(own, |successor| successor.current())
     }
 
     pub fn size(&self) -> Size {
-        let snapshot = self.snapshot();
+        let snapshot = self.current();
         Size { objects: snapshot.objects.len() as u64, bytes: snapshot.bytes }
     }
 
@@ -187,7 +194,7 @@ impl ResourceCache {
     }
 
     pub fn last_change(&self) -> u64 {
-        self.snapshot().last_change
+        self.current().last_change
     }
 
     /// Told of every batch of changes; the value is only a counter.
@@ -203,15 +210,11 @@ impl ResourceCache {
         self.indexes.lock().window.position_after(revision)
     }
 
-    pub fn read(&self, position: &mut Position, out: &mut Vec<Arc<Event>>) -> Result<(), Lost> {
-        self.read_about(None, position, out)
-    }
-
     pub(crate) fn read_about(
         &self,
         topic: Option<&Topic>,
         position: &mut Position,
-        out: &mut Vec<Arc<Event>>,
+        out: &mut Vec<Arc<ObjectEvent>>,
     ) -> Result<(), Lost> {
         if self.successor.get().is_some() {
             return Err(Lost);
@@ -219,7 +222,7 @@ impl ResourceCache {
         self.indexes.lock().window.read_about(topic, position, out)
     }
 
-    pub(super) fn read_to_end(&self, position: &mut Option<Position>) -> Option<Vec<Arc<Event>>> {
+    pub(super) fn read_to_end(&self, position: &mut Option<Position>) -> Option<Vec<Arc<ObjectEvent>>> {
         let window = &self.indexes.lock().window;
         window.all_from(position.replace(window.end())?)
     }
@@ -233,25 +236,25 @@ impl ResourceCache {
         self.indexes.lock().window.topics.leave(topic);
     }
 
-    /// Like [`Self::snapshot`], but may leave out the objects of other topics.
-    pub(crate) fn snapshot_about(&self, topic: Option<&Topic>) -> Arc<Snapshot> {
+    /// Like [`Self::current`], but may leave out the objects of other topics.
+    pub(crate) fn snapshot_about(&self, topic: Option<&Topic>) -> Arc<ResourceSnapshot> {
         let (all, keys) = match topic {
-            None => return self.snapshot(),
-            Some(Topic::Object { namespace, name }) => (self.snapshot(), vec![object_key(namespace, name)]),
+            None => return self.current(),
+            Some(Topic::Object { namespace, name }) => (self.current(), vec![object_key(namespace, name)]),
             Some(Topic::Node(node)) => {
                 let indexes = self.indexes.lock();
-                (self.snapshot(), indexes.by_node.keys(node).cloned().collect())
+                (self.current(), indexes.by_node.keys(node).cloned().collect())
             }
         };
         let objects = keys
             .into_iter()
             .filter_map(|key| all.objects.get(&key).cloned().map(|object| (key, object)))
             .collect();
-        Arc::new(Snapshot { objects, ..Snapshot::clone(&all) })
+        Arc::new(ResourceSnapshot { objects, ..ResourceSnapshot::clone(&all) })
     }
 
     /// Reflector only: the changes of one batch, and the state after them.
-    pub(crate) fn publish(&self, events: Vec<Arc<Event>>, snapshot: Snapshot) {
+    pub(crate) fn publish(&self, events: Vec<Arc<ObjectEvent>>, snapshot: ResourceSnapshot) {
         self.events.fetch_add(events.len() as u64, Ordering::Relaxed);
         let mut indexes = self.indexes.lock();
         indexes.window.resource_size = (snapshot.objects.len(), snapshot.bytes as usize);
@@ -263,7 +266,7 @@ impl ResourceCache {
     }
 
     /// Reflector only: starts over from the whole state; every watcher is ended.
-    pub(super) fn reset(&self, snapshot: Snapshot) {
+    pub(super) fn reset(&self, snapshot: ResourceSnapshot) {
         let mut by_node = ByNode::default();
         snapshot.objects.values().for_each(|object| by_node.add(object));
         let mut indexes = self.indexes.lock();
@@ -275,12 +278,12 @@ impl ResourceCache {
     /// Reflector only. Requests in flight may still hold this resource: they get the successor's objects, and their watches end.
     pub(super) fn retire(&self, successor: Option<Arc<ResourceCache>>, revision: u64) {
         self.successor.get_or_init(|| successor);
-        self.reset(Snapshot { last_change: revision, ..Snapshot::default() });
+        self.reset(ResourceSnapshot { last_change: revision, ..ResourceSnapshot::default() });
     }
 
-    fn show(&self, snapshot: Snapshot, indexes: MutexGuard<'_, Indexes>) {
+    fn show(&self, snapshot: ResourceSnapshot, indexes: MutexGuard<'_, Indexes>) {
         let version = self.snapshot.0.load().version + 1;
-        let _freed_after_the_lock = self.snapshot.0.swap(Arc::new(Snapshot { version, ..snapshot }));
+        let _freed_after_the_lock = self.snapshot.0.swap(Arc::new(ResourceSnapshot { version, ..snapshot }));
         drop(indexes);
         self.news.send_modify(|count| *count += 1);
     }
@@ -306,10 +309,10 @@ mod tests {
         let put = |plural: &str, mut object: serde_json::Value| {
             let kind = kinds::lookup(GROUP, "v1", plural).expect("a kind");
             object["metadata"] = json!({ "name": "one" });
-            let object = CachedObject::decode(kind, object.to_string().into(), 5).expect("an object");
+            let object = ApiObject::decode(kind, object.to_string().into(), 5).expect("an object");
             let objects = [(object.key(), Arc::new(object))].into_iter().collect();
             let resource = cache.resource(kind).expect("it is stored");
-            resource.reset(Snapshot { objects, last_change: 7, ..Snapshot::default() });
+            resource.reset(ResourceSnapshot { objects, last_change: 7, ..ResourceSnapshot::default() });
         };
         let bind = |user: &str| {
             let subjects = [json!({ "kind": "User", "name": user })];

@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use expect_test::expect_file;
 
-use super::CachedObject;
+use super::ApiObject;
 
 const STORE: &str = include_str!("testdata/stock_store.txt");
 
@@ -25,7 +25,7 @@ fn what_a_stock_server_stored_is_read() {
     let mut read = String::from("# What is made of stock_store.txt; UPDATE_EXPECT=1 rewrites it.\n");
     for (key, value) in STORE.lines().filter_map(|line| line.split_once(' ')).filter(|row| row.0 != "#") {
         let bytes = STANDARD.decode(value).expect("base64").into();
-        let object = CachedObject::decode(kind_of(key), bytes, 7).expect(key);
+        let object = ApiObject::decode(kind_of(key), bytes, 7).expect(key);
         assert!(key.ends_with(object.key().as_str()), "{key}");
         writeln!(read, "{}", String::from_utf8_lossy(&object.json())).expect("writing to a string");
     }
@@ -35,7 +35,7 @@ fn what_a_stock_server_stored_is_read() {
 #[test]
 fn what_this_server_stored_stays_as_it_is() {
     let stored = r#"{"apiVersion":"v1","kind":"Secret","metadata":{"name":"a"},"unknown":0}"#;
-    let object = CachedObject::decode(kind_of("/registry/secrets/a/a"), stored.into(), 7).expect("an object");
+    let object = ApiObject::decode(kind_of("/registry/secrets/a/a"), stored.into(), 7).expect("an object");
     assert!(object.is_stored_as(stored.as_ref()));
 }
 
@@ -56,7 +56,7 @@ fn what_cannot_be_read_is_an_error_that_says_why() {
         (br#"{"apiVersion":"v2","kind":"Secret"}"#, "it is a v2 Secret, which this server does not read"),
     ];
     for (bytes, why) in rows {
-        let read = CachedObject::decode(kind_of("/registry/secrets/a/a"), Bytes::from_static(bytes), 7);
+        let read = ApiObject::decode(kind_of("/registry/secrets/a/a"), Bytes::from_static(bytes), 7);
         assert_eq!(read.expect_err(why).to_string(), why);
     }
 }

@@ -5,8 +5,8 @@ use std::collections::{HashMap, VecDeque};
 use smol_str::SmolStr;
 use tokio::sync::watch;
 
-use super::object::CachedObject;
-use super::window::Event;
+use super::object::ApiObject;
+use super::window::ObjectEvent;
 
 pub const NODE_FIELD: &str = "spec.nodeName";
 
@@ -52,7 +52,7 @@ impl Topics {
         }
     }
 
-    pub fn add(&mut self, event: &Event, position: u64) {
+    pub fn add(&mut self, event: &ObjectEvent, position: u64) {
         self.each_of(event, |followed| {
             followed.positions.push_back(position);
             followed.news.send_replace(position);
@@ -60,7 +60,7 @@ impl Topics {
     }
 
     /// The event has left the window.
-    pub fn evict(&mut self, event: &Event, position: u64) {
+    pub fn evict(&mut self, event: &ObjectEvent, position: u64) {
         self.each_of(event, |followed| {
             if followed.positions.pop_front_if(|first| *first == position).is_some() {
                 followed.complete_from = position + 1;
@@ -82,7 +82,11 @@ impl Topics {
         Some(positions.range(positions.partition_point(|position| *position < from)..).copied())
     }
 
-    fn each_of(&mut self, Event { object, previous, .. }: &Event, mut change: impl FnMut(&mut Followed)) {
+    fn each_of(
+        &mut self,
+        ObjectEvent { object, previous, .. }: &ObjectEvent,
+        mut change: impl FnMut(&mut Followed),
+    ) {
         if self.0.is_empty() {
             return;
         }
@@ -97,6 +101,6 @@ impl Topics {
     }
 }
 
-pub fn node_of(object: &CachedObject) -> Option<&str> {
+pub fn node_of(object: &ApiObject) -> Option<&str> {
     object.field(NODE_FIELD).filter(|node| !node.is_empty())
 }

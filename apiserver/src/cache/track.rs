@@ -10,10 +10,10 @@ use std::sync::{Arc, Weak};
 use balsa_kinds::kinds::{self, Kind};
 use smol_str::SmolStr;
 
-use super::{CachedObject, EventKind, Position, Reader};
+use super::{ApiObject, EventKind, Position, Reader};
 
 pub enum Change {
-    Put(Arc<CachedObject>),
+    Put(Arc<ApiObject>),
     Removed { namespace: SmolStr, name: SmolStr },
 }
 
@@ -22,7 +22,7 @@ pub struct Tracker {
     seen_version: Option<u64>,
     position: Option<Position>,
     /// Weak, so that nothing is kept that the cache has dropped.
-    seen: BTreeMap<SmolStr, Weak<CachedObject>>,
+    seen: BTreeMap<SmolStr, Weak<ApiObject>>,
 }
 
 impl Tracker {
@@ -46,13 +46,14 @@ impl Tracker {
         self.seen_version = Some(version);
         // The last entry of a key counts.
         let mut newest = BTreeMap::new();
-        if let Some(events) = reader.events(self.kind, &mut self.position) {
+        if let Some(events) = reader.events_from(self.kind, &mut self.position) {
             newest.extend(events.iter().map(|event| {
                 (event.object.key(), (event.kind != EventKind::Deleted).then(|| event.object.clone()))
             }));
         } else {
             newest.extend(self.seen.keys().map(|key| (key.clone(), None)));
-            newest.extend(reader.list(self.kind, "").into_iter().map(|object| (object.key(), Some(object))));
+            newest
+                .extend(reader.objects(self.kind, "").into_iter().map(|object| (object.key(), Some(object))));
         }
         let mut changes =
             Vec::from_iter(newest.into_iter().filter_map(|(key, object)| self.note(key, object)));
@@ -61,7 +62,7 @@ impl Tracker {
         changes
     }
 
-    fn note(&mut self, key: SmolStr, object: Option<Arc<CachedObject>>) -> Option<Change> {
+    fn note(&mut self, key: SmolStr, object: Option<Arc<ApiObject>>) -> Option<Change> {
         let Some(object) = object else {
             let (namespace, name) = key.split_once('/').unwrap_or(("", &key));
             return self
@@ -86,7 +87,7 @@ pub(crate) mod tests {
     /// Services with one node port each, by `namespace/name`.
     #[derive(Default)]
     pub struct Services {
-        objects: BTreeMap<SmolStr, Arc<CachedObject>>,
+        objects: BTreeMap<SmolStr, Arc<ApiObject>>,
         version: u64,
     }
 
@@ -101,17 +102,19 @@ pub(crate) mod tests {
                 "metadata": {"namespace": namespace, "name": name}, "spec": {"ports": [{"nodePort": port}]},
             });
             let kind = kinds::lookup("", "v1", "services").expect("a kind");
-            let object = CachedObject::with_value(kind, &value, crate::cache::encode::stored(&value), 1);
+            let object = ApiObject::with_value(kind, &value, crate::cache::encode::stored(&value), 1);
             self.objects.insert(key.into(), Arc::new(object.expect("an object")));
         }
     }
 
     impl Reader for Services {
-        fn get(&self, _: &Kind, namespace: &str, name: &str) -> Option<Arc<CachedObject>> {
+        crate::cache::released_reads!();
+
+        fn object(&self, _: &Kind, namespace: &str, name: &str) -> Option<Arc<ApiObject>> {
             self.objects.get(&object_key(namespace, name)).cloned()
         }
 
-        fn list(&self, _: &Kind, _: &str) -> Vec<Arc<CachedObject>> {
+        fn objects(&self, _: &Kind, _: &str) -> Vec<Arc<ApiObject>> {
             self.objects.values().cloned().collect()
         }
 

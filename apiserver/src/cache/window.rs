@@ -9,11 +9,11 @@ use std::sync::{Arc, OnceLock};
 use balsa_schema::protobuf::{Form, ProtobufError};
 use bytes::{BufMut, Bytes, BytesMut};
 
-use super::object::CachedObject;
+use super::object::ApiObject;
 use super::topics::{Topic, Topics};
 use crate::limits;
 
-pub use crate::compat::encoding::watch_line;
+pub use crate::compat::cache::window::*;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EventKind {
@@ -34,19 +34,20 @@ impl EventKind {
 
 /// One change, shared by all watchers.
 #[derive(Debug)]
-pub struct Event {
+#[doc(hidden)]
+pub struct ObjectEvent {
     pub kind: EventKind,
     /// For `Deleted`: the last state, at the revision of the deletion.
-    pub object: Arc<CachedObject>,
+    pub object: Arc<ApiObject>,
     /// State before; None for `Added`.
-    pub previous: Option<Arc<CachedObject>>,
+    pub previous: Option<Arc<ApiObject>>,
     /// The frame of a protobuf watch, made by the first watcher that needs it.
     frame: OnceLock<Bytes>,
 }
 
-impl Event {
-    pub fn new(kind: EventKind, object: Arc<CachedObject>, previous: Option<Arc<CachedObject>>) -> Event {
-        Event { kind, object, previous, frame: OnceLock::new() }
+impl ObjectEvent {
+    pub fn new(kind: EventKind, object: Arc<ApiObject>, previous: Option<Arc<ApiObject>>) -> ObjectEvent {
+        ObjectEvent { kind, object, previous, frame: OnceLock::new() }
     }
 
     pub fn revision(&self) -> u64 {
@@ -74,7 +75,7 @@ const LINE_OBJECT: &[u8] = b"\",\"object\":";
 const LINE_END: &[u8] = b"}\n";
 
 /// One line of a JSON watch.
-pub(crate) fn write_watch_line(word: &str, object: &CachedObject, out: &mut BytesMut) {
+pub(crate) fn write_watch_line(word: &str, object: &ApiObject, out: &mut BytesMut) {
     out.put_slice(LINE_START);
     out.put_slice(word.as_bytes());
     out.put_slice(LINE_OBJECT);
@@ -87,8 +88,9 @@ pub(crate) fn write_watch_line(word: &str, object: &CachedObject, out: &mut Byte
 pub struct Position(u64);
 
 #[derive(Debug)]
-pub struct Window {
-    events: VecDeque<Arc<Event>>,
+#[doc(hidden)]
+pub struct EventWindow {
+    events: VecDeque<Arc<ObjectEvent>>,
     /// Position of `events[0]`.
     first: u64,
     weight_bytes: usize,
@@ -103,9 +105,9 @@ pub struct Window {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Lost;
 
-impl Window {
-    pub fn new(complete_after: u64) -> Window {
-        Window {
+impl EventWindow {
+    pub fn new(complete_after: u64) -> EventWindow {
+        EventWindow {
             events: VecDeque::new(),
             first: 0,
             weight_bytes: 0,
@@ -115,7 +117,7 @@ impl Window {
         }
     }
 
-    pub fn push(&mut self, event: Arc<Event>) {
+    pub fn push(&mut self, event: Arc<ObjectEvent>) {
         self.weight_bytes += event.weight();
         self.topics.add(&event, self.end().0);
         self.events.push_back(event);
@@ -166,7 +168,7 @@ impl Window {
         &self,
         topic: Option<&Topic>,
         position: &mut Position,
-        out: &mut Vec<Arc<Event>>,
+        out: &mut Vec<Arc<ObjectEvent>>,
     ) -> Result<(), Lost> {
         let Some(mut own) = topic.and_then(|topic| self.topics.positions(topic, position.0)) else {
             return self.read(position, out);
@@ -178,12 +180,12 @@ impl Window {
         Ok(())
     }
 
-    pub(super) fn all_from(&self, position: Position) -> Option<Vec<Arc<Event>>> {
+    pub(super) fn all_from(&self, position: Position) -> Option<Vec<Arc<ObjectEvent>>> {
         Some(self.events.iter().skip(position.0.checked_sub(self.first)? as usize).cloned().collect())
     }
 
     /// Appends up to a batch of events from `position` on to `out`, and moves it.
-    pub fn read(&self, position: &mut Position, out: &mut Vec<Arc<Event>>) -> Result<(), Lost> {
+    pub fn read(&self, position: &mut Position, out: &mut Vec<Arc<ObjectEvent>>) -> Result<(), Lost> {
         let start = position.0.checked_sub(self.first).ok_or(Lost)? as usize;
         let end = (start + limits::WINDOW_BATCH).min(self.events.len());
         if start > end {

@@ -4,8 +4,6 @@ use bytes::{Bytes, BytesMut};
 use futures::Stream;
 
 use crate::body::BoxError;
-use crate::cache::window::write_watch_line;
-use crate::cache::{CachedObject, Event, EventKind};
 use crate::limits;
 
 /// Pieces of about a chunk's size, joined from parts that are made one by one.
@@ -27,22 +25,3 @@ where
 
 /// Writes itself to the end of a chunk.
 pub type Part = Box<dyn FnOnce(&mut BytesMut) + Send>;
-
-impl Event {
-    /// `{"type":…,"object":…}` and a line feed, as seen by a watcher for whom the event is `kind`.
-    pub fn json_line(&self, kind: EventKind) -> Bytes {
-        watch_line(kind.word(), &self.object)
-    }
-
-    /// The object of the line.
-    pub fn json_object(&self) -> Bytes {
-        self.object.json()
-    }
-}
-
-/// One line of a JSON watch.
-pub fn watch_line(word: &str, object: &CachedObject) -> Bytes {
-    let mut out = BytesMut::with_capacity(object.json_len() + 40);
-    write_watch_line(word, object, &mut out);
-    out.freeze()
-}

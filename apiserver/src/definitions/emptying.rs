@@ -54,7 +54,7 @@ async fn empty(api: &Api, definition: &Target, uid: &str, all: &Target) -> Resul
         let mut news = resource.subscribe();
         let listed = list(api, all, &Selection::everything(""), &ListOptions::default()).await?.items;
         // Asked after the list: what was listed is older than a definition that is not there yet.
-        let is_there = api.find(definition).await?.is_some_and(|found| found.uid == uid);
+        let is_there = api.find_object(definition).await?.is_some_and(|found| found.uid == uid);
         if listed.is_empty() || !is_there {
             return Ok(());
         }
@@ -76,7 +76,7 @@ async fn empty(api: &Api, definition: &Target, uid: &str, all: &Target) -> Resul
 async fn advance(api: &Api, definition: &Target, uid: &str, stage: Stage) -> Result<(), ApiError> {
     let writer = Writer::apiserver();
     let change = Change::tracked(definition, &writer, Aspect::Exact);
-    let advanced = change.run(api, |_, old| {
+    let advanced = change.commit(api, |_, old| {
         let mut new = old.clone();
         let mut finalizers = items(old, "/metadata/finalizers").to_vec();
         if meta::text(old, "uid") == uid && finalizers.iter().any(|finalizer| finalizer == FINALIZER) {

@@ -30,7 +30,7 @@ use tokio_util::sync::CancellationToken;
 use super::definition::{Defined, compile};
 use super::emptying;
 use crate::backends::aggregated::Aggregated;
-use crate::cache::{CachedObject, ResourceCache};
+use crate::cache::{ApiObject, ResourceCache};
 use crate::egress::Egress;
 use crate::limits;
 use crate::pipeline::change::{Aspect, Change};
@@ -140,7 +140,7 @@ impl Keeper {
     }
 
     async fn reconcile(&mut self, resource: &ResourceCache) -> Progress {
-        let objects = resource.snapshot().objects.clone();
+        let objects = resource.current().objects.clone();
         let mut gone: Vec<Arc<Kind>> = Vec::new();
         let before = self.known.len();
         self.known.retain(|name, known| {
@@ -149,12 +149,12 @@ impl Keeper {
             stays
         });
         let has_gone = self.known.len() < before;
-        let is_due = |object: &&Arc<CachedObject>| match self.known.get(&object.name) {
+        let is_due = |object: &&Arc<ApiObject>| match self.known.get(&object.name) {
             // Its names may be free now.
             Some(known) => known.revision != object.revision || (has_gone && !known.is_accepted),
             None => true,
         };
-        let mut due: Vec<Arc<CachedObject>> = objects.values().filter(is_due).cloned().collect();
+        let mut due: Vec<Arc<ApiObject>> = objects.values().filter(is_due).cloned().collect();
         due.sort_by_key(|object| object.revision);
         let loading: Vec<Loading> = in_place(|| due.iter().filter_map(|object| self.judge(object)).collect());
         let is_changed =
@@ -174,7 +174,7 @@ impl Keeper {
     }
 
     /// Takes note of a definition. Some if its kinds are to be served, or others than before.
-    fn judge(&mut self, object: &Arc<CachedObject>) -> Option<Loading> {
+    fn judge(&mut self, object: &Arc<ApiObject>) -> Option<Loading> {
         let mut definition = object.value();
         let taken = self.taken(&object.name, text(&definition, "/spec/group"));
         let status = definition::status(&definition, &taken, false, Timestamp::now());
@@ -285,7 +285,7 @@ impl Keeper {
     }
 
     /// Writes the status that follows from what is served, and lets go what is deleted. False: to be tried again.
-    async fn settle(&mut self, object: &Arc<CachedObject>) -> bool {
+    async fn settle(&mut self, object: &Arc<ApiObject>) -> bool {
         let Some(known) = self.known.get_mut(&object.name).filter(|known| known.revision != 0) else {
             return false;
         };
@@ -322,7 +322,7 @@ impl Keeper {
         let taken = self.taken(&target.name, &known.group);
         let writer = Writer::apiserver();
         let change = Change::tracked(&target, &writer, Aspect::Exact);
-        let modify = |_: &CachedObject, old: &Value| {
+        let modify = |_: &ApiObject, old: &Value| {
             let mut new = old.clone();
             if meta::text(old, "uid") == known.uid {
                 let mut status = definition::status(old, &taken, false, Timestamp::now());
@@ -334,7 +334,7 @@ impl Keeper {
             }
             Ok(new)
         };
-        change.run(&self.api, modify).await.map(drop)
+        change.commit(&self.api, modify).await.map(drop)
     }
 }
 

@@ -76,7 +76,7 @@ impl Keeper {
 
 fn read<T: DeserializeOwned>(cache: &Cache, plural: &str) -> Vec<T> {
     let kind = kinds::lookup(GROUP, "v1", plural).expect("it is in the table of kinds");
-    let objects = cache.list(kind, "");
+    let objects = cache.objects(kind, "");
     let parsed = objects.iter().filter_map(|object| {
         serde_json::from_slice(&object.stored())
             .inspect_err(|error| tracing::warn!(plural, name = %object.name, %error, "an object is left out"))

@@ -137,7 +137,7 @@ impl Call {
         };
         let view = if is_metadata { View::Metadata } else { View::Object };
         let wanted = Wanted { encoding: Encoding::Json, view, meta_version: META_V1 };
-        if let Ok(answer) = lists::answer(&target.kind, wanted, listed.clone(), false) {
+        if let Ok(answer) = lists::list_answer(&target.kind, wanted, listed.clone(), false) {
             audited::read(audit, &target.info("list"), answer).await;
         }
     }

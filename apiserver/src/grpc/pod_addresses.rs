@@ -9,7 +9,7 @@ use balsa_wire::resources::Target;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::cache::CachedObject;
+use crate::cache::ApiObject;
 
 pub fn is_meant(target: &Target) -> bool {
     (target.group.as_str(), target.version.as_str(), target.resource.as_str(), target.subresource.as_str())
@@ -17,7 +17,7 @@ pub fn is_meant(target: &Target) -> bool {
 }
 
 /// A pod that does not fit the types keeps its name alone, so that its old address is forgotten.
-pub fn json(pod: &CachedObject) -> Bytes {
+pub fn json(pod: &ApiObject) -> Bytes {
     let stored = pod.stored();
     let shown = serde_json::from_slice::<Shown>(&stored).and_then(|shown| serde_json::to_vec(&shown));
     let bare = |_| {

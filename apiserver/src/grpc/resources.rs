@@ -16,7 +16,7 @@ use tonic::{Request, Response, Status};
 
 use super::call::Call;
 use super::{Door, Selected, Selectors, placed, selected, to_status, watch};
-use crate::cache::{CachedObject, encode};
+use crate::cache::{ApiObject, encode};
 use crate::flowcontrol::{Asked, Listing};
 use crate::http::access::starting;
 use crate::http::render;
@@ -30,7 +30,7 @@ use crate::operations::patch::{self, Patch, PatchType};
 use crate::operations::select::Selection;
 use crate::operations::{apply, binding, create, delete, eviction, finalize, get, reviews, scale, update};
 use crate::pipeline::body::{self, Decoded};
-use crate::pipeline::{Target, Writer, Written};
+use crate::pipeline::{Target, WriteOutcome, Writer};
 use crate::request::{DeleteOptions, RequestInfo};
 use crate::{limits, serving};
 
@@ -144,7 +144,7 @@ impl Made {
         Made { code: 201, ..Made::ok(json) }
     }
 
-    fn written(target: &Target, written: &Written) -> Made {
+    fn written(target: &Target, written: &WriteOutcome) -> Made {
         let json = json_of(target, &written.object);
         if written.created { Made::created(json) } else { Made::ok(json) }
     }
@@ -155,8 +155,8 @@ impl Made {
     }
 }
 
-fn json_of(target: &Target, object: &CachedObject) -> Bytes {
-    render::object_json(&target.kind, object)
+fn json_of(target: &Target, object: &ApiObject) -> Bytes {
+    render::json_of(&target.kind, object)
 }
 
 impl Door {
@@ -237,7 +237,7 @@ impl Door {
         }
         let object = get::get(&self.api, &target, None).await?;
         Ok(Made::ok(match message.projection() {
-            pb::Projection::Metadata => render::metadata_json(META_V1, &object),
+            pb::Projection::Metadata => render::metadata_of(META_V1, &object),
             pb::Projection::Full => json_of(&target, &object),
         }))
     }
@@ -380,7 +380,7 @@ fn list_chunks(
             && let Some(object) = items.next()
         {
             let json =
-                if is_metadata { render::metadata_json(META_V1, &object) } else { json_of(&target, &object) };
+                if is_metadata { render::metadata_of(META_V1, &object) } else { json_of(&target, &object) };
             size_bytes += json.len();
             chunk.items.push(json);
         }

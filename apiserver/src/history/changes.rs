@@ -109,8 +109,8 @@ async fn of_object(
 }
 
 async fn version(api: &Api, target: &Target, kv: &KeyValue) -> Result<Value, ApiError> {
-    let object = conversion::shown(&api.cache, &target.kind, past::decode(&target.kind, kv)?).await?;
-    Ok(render::object_value(&target.kind, &object))
+    let object = conversion::in_version(&api.cache, &target.kind, past::decode(&target.kind, kv)?).await?;
+    Ok(render::value_of(&target.kind, &object))
 }
 
 /// Without an archive, a page has one change of a living object, found with etcd's reads at a revision.

@@ -15,7 +15,7 @@ use http::StatusCode;
 use super::moment::Moment;
 use super::rights;
 use crate::body::{self, Answer};
-use crate::cache::{CachedObject, EventKind};
+use crate::cache::{ApiObject, EventKind};
 use crate::conversion;
 use crate::http::events::Events;
 use crate::http::resource::{Request, kind_of};
@@ -82,12 +82,15 @@ pub(crate) async fn serve(
         "get" => {
             let object =
                 past.list(&ListOptions::default()).await?.items.pop().ok_or_else(|| target.not_found())?;
-            render::answer(StatusCode::OK, &target.kind, wanted, &object)?
+            render::object_answer(StatusCode::OK, &target.kind, wanted, &object)?
         }
         "list" => {
             let listed = past.list(&reading::list_options(&request.query)?).await?;
             let held = past.charge(request, &listed.items)?;
-            body::holding(lists::answer(&target.kind, wanted, listed, accepts_gzip(&request.headers))?, held)
+            body::holding(
+                lists::list_answer(&target.kind, wanted, listed, accepts_gzip(&request.headers))?,
+                held,
+            )
         }
         _ => past.watch(request, Events::new(target.kind.clone(), wanted)?).await?,
     };
@@ -109,7 +112,7 @@ impl Past<'_> {
             let page = self.api.store.range_at(range.clone()).await?;
             for (index, kv) in page.kvs.iter().enumerate() {
                 let object = decode(&self.target.kind, kv)?;
-                if !self.selection.matches(&object) {
+                if !self.selection.selects(&object) {
                     continue;
                 }
                 items.push(object);
@@ -127,8 +130,8 @@ impl Past<'_> {
                 "this list of the past is too large for one response: ask for pages with `limit`",
             ));
         }
-        let mut items = conversion::all_shown(&self.api.cache, &self.target.kind, items).await?;
-        items.retain(|object| self.selection.matches_converted(object));
+        let mut items = conversion::all_in_version(&self.api.cache, &self.target.kind, items).await?;
+        items.retain(|object| self.selection.selects_converted(object));
         Ok(Listed { items, revision: self.revision.cast_unsigned(), continue_token, remaining: None })
     }
 
@@ -150,7 +153,7 @@ impl Past<'_> {
     }
 
     /// The cache shares today's objects between responses. Those of the past belong to one, so they count against its user.
-    fn charge(&self, request: &Request, items: &[Arc<CachedObject>]) -> Result<Share, ApiError> {
+    fn charge(&self, request: &Request, items: &[Arc<ApiObject>]) -> Result<Share, ApiError> {
         let bytes = items.iter().map(|object| object.json_len()).sum();
         self.api.flow.capacity().responses.take(Consumer::of(&request.user), bytes)
     }
@@ -168,7 +171,7 @@ impl Past<'_> {
                 move |given| {
                     let (_held, mut out) = (&held, BytesMut::new());
                     Ok(events
-                        .write(&given, &mut out)
+                        .append(&given, &mut out)
                         .map_or_else(|error| events.error(&error), |()| out.freeze()))
                 },
             );
@@ -179,10 +182,9 @@ impl Past<'_> {
     }
 }
 
-pub(super) fn decode(kind: &Kind, kv: &KeyValue) -> Result<Arc<CachedObject>, ApiError> {
+pub(super) fn decode(kind: &Kind, kv: &KeyValue) -> Result<Arc<ApiObject>, ApiError> {
     // The copy lets go of the store's page, which a selector may mostly discard.
-    let decoded =
-        CachedObject::decode(kind.stored(), kv.value.to_vec().into(), kv.mod_revision.cast_unsigned());
+    let decoded = ApiObject::decode(kind.stored(), kv.value.to_vec().into(), kv.mod_revision.cast_unsigned());
     decoded
         .map(Arc::new)
         .map_err(|error| ApiError::internal(format!("revision {} is unreadable: {error}", kv.mod_revision)))

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::render;
 use crate::cache::EventKind;
-use crate::cache::object::CachedObject;
+use crate::cache::object::ApiObject;
 use crate::negotiate::{ACCEPTED_STREAMS, Encoding, View, Wanted};
 use crate::operations::watch::Given;
 
@@ -45,7 +45,7 @@ impl Events {
         }
     }
 
-    pub fn write(&mut self, given: &Given, out: &mut BytesMut) -> Result<(), ApiError> {
+    pub(crate) fn append(&mut self, given: &Given, out: &mut BytesMut) -> Result<(), ApiError> {
         match given {
             Given::InitialEnd(revision) => self.write_bookmark(*revision, true, out),
             Given::Initial(object) => self.write_object(EventKind::Added, object, out),
@@ -68,12 +68,12 @@ impl Events {
     fn write_object(
         &mut self,
         kind: EventKind,
-        object: &CachedObject,
+        object: &ApiObject,
         out: &mut BytesMut,
     ) -> Result<(), ApiError> {
         let json = match self.wanted.view {
-            View::Object => render::object_json(&self.kind, object),
-            View::Metadata => render::metadata_json(self.wanted.meta_version, object),
+            View::Object => render::json_of(&self.kind, object),
+            View::Metadata => render::metadata_of(self.wanted.meta_version, object),
             View::Table(include) => {
                 let metadata = json!({ "resourceVersion": object.revision.to_string() });
                 let with_columns = !std::mem::replace(&mut self.table_started, true);

@@ -13,7 +13,8 @@ use serde_json::{Value, json};
 use super::render;
 use crate::body::{self, Answer, BoxError};
 use crate::cache::kept_item::KeptItem;
-use crate::cache::{CachedObject, encode};
+use crate::cache::{ApiObject, encode};
+pub use crate::compat::rendering::lists::*;
 use crate::limits;
 use crate::negotiate::{Encoding, View, Wanted};
 use crate::operations::list::Listed;
@@ -26,7 +27,12 @@ struct Items {
 }
 
 /// A list as an answer.
-pub fn answer(kind: &Arc<Kind>, wanted: Wanted, listed: Listed, gzip: bool) -> Result<Answer, ApiError> {
+pub(crate) fn list_answer(
+    kind: &Arc<Kind>,
+    wanted: Wanted,
+    listed: Listed,
+    gzip: bool,
+) -> Result<Answer, ApiError> {
     let metadata = metadata(&listed);
     let items = Items { kind: kind.clone(), wanted };
     if let View::Table(include) = wanted.view {
@@ -49,7 +55,7 @@ fn squeezed(answer: Answer, size_bytes: usize, gzip: bool) -> Answer {
 }
 
 impl Items {
-    fn json(self, metadata: &Value, objects: Vec<Arc<CachedObject>>, gzip: bool) -> Result<Answer, ApiError> {
+    fn json(self, metadata: &Value, objects: Vec<Arc<ApiObject>>, gzip: bool) -> Result<Answer, ApiError> {
         let encoding = self.wanted.encoding;
         let (list_kind, api_version) = match self.wanted.view {
             View::Metadata => ("PartialObjectMetadataList".to_owned(), self.wanted.meta_version.to_owned()),
@@ -60,7 +66,7 @@ impl Items {
         );
         let size = head.len() + 2 + json_size(&objects);
         let last = objects.len().saturating_sub(1);
-        let write = move |index, object: &CachedObject, out: &mut BytesMut| {
+        let write = move |index, object: &ApiObject, out: &mut BytesMut| {
             self.write_json(object, out);
             if index < last {
                 out.put_u8(b',');
@@ -81,19 +87,19 @@ impl Items {
         Ok(squeezed(body::streamed(encoding.media_type(), streamed(chunks)), size, gzip))
     }
 
-    fn write_json(&self, object: &CachedObject, out: &mut BytesMut) {
+    fn write_json(&self, object: &ApiObject, out: &mut BytesMut) {
         match self.wanted.view {
-            View::Metadata => out.put_slice(&render::metadata_json(self.wanted.meta_version, object)),
+            View::Metadata => out.put_slice(&render::metadata_of(self.wanted.meta_version, object)),
             View::Object | View::Table(_) if self.kind.custom.is_none() => self.write_built_in(object, out),
             View::Object | View::Table(_) if self.kind.is_working_form() => object.write_json(out),
-            View::Object | View::Table(_) => out.put_slice(&render::object_json(&self.kind, object)),
+            View::Object | View::Table(_) => out.put_slice(&render::json_of(&self.kind, object)),
         }
     }
 
     /// Only the list names the type. Otherwise a listed object would not equal a fetched one in Go's typed clients.
-    fn write_built_in(&self, object: &CachedObject, out: &mut BytesMut) {
+    fn write_built_in(&self, object: &ApiObject, out: &mut BytesMut) {
         if !(self.kind.is_working_form() && object.write_json_without_type(out)) {
-            let mut value = render::object_value(&self.kind, object);
+            let mut value = render::value_of(&self.kind, object);
             if let Some(members) = value.as_object_mut() {
                 members.retain(|name, _| name != "apiVersion" && name != "kind");
             }
@@ -106,7 +112,7 @@ impl Items {
     fn protobuf(
         self,
         metadata: &Value,
-        objects: Vec<Arc<CachedObject>>,
+        objects: Vec<Arc<ApiObject>>,
         gzip: bool,
     ) -> Result<Answer, ApiError> {
         let form = render::form(&self.kind, self.wanted.view)?;
@@ -128,7 +134,7 @@ impl Items {
         let chunks = stream::once(async move {
             let items_bytes = self.measure(&form, &objects).await?;
             let head = form.list_head(&list_kind, metadata.as_bytes(), items_bytes)?;
-            let write = move |_, object: &CachedObject, out: &mut BytesMut| {
+            let write = move |_, object: &ApiObject, out: &mut BytesMut| {
                 self.write_item(&form, object, out).expect("it has been measured")
             };
             Ok::<_, BoxError>(streamed(chunks(head, objects, write, b"")))
@@ -136,7 +142,7 @@ impl Items {
         Ok(squeezed(body::streamed(Encoding::Protobuf.media_type(), chunks.try_flatten()), size, gzip))
     }
 
-    async fn measure(&self, form: &Form, objects: &[Arc<CachedObject>]) -> Result<usize, ApiError> {
+    async fn measure(&self, form: &Form, objects: &[Arc<ApiObject>]) -> Result<usize, ApiError> {
         /// Objects measured before others have their turn.
         const AT_A_TIME: usize = 32;
         let remembers = self.is_as_cached();
@@ -168,14 +174,14 @@ impl Items {
         self.wanted.view == View::Object && self.kind.is_working_form()
     }
 
-    fn write_item(&self, form: &Form, object: &CachedObject, out: &mut BytesMut) -> Result<(), ApiError> {
+    fn write_item(&self, form: &Form, object: &ApiObject, out: &mut BytesMut) -> Result<(), ApiError> {
         if let Some(item) = object.item.get().filter(|_| self.is_as_cached()) {
             out.put_slice(&item.bytes);
             return Ok(());
         }
         let json = match self.wanted.view {
-            View::Metadata => render::metadata_json(self.wanted.meta_version, object),
-            View::Object | View::Table(_) => render::object_json(&self.kind, object),
+            View::Metadata => render::metadata_of(self.wanted.meta_version, object),
+            View::Object | View::Table(_) => render::json_of(&self.kind, object),
         };
         Ok(form.write_item(&json, out)?)
     }
@@ -184,8 +190,8 @@ impl Items {
 /// Writes each chunk when it is asked for.
 fn chunks(
     head: BytesMut,
-    objects: Vec<Arc<CachedObject>>,
-    write: impl Fn(usize, &CachedObject, &mut BytesMut) + Send,
+    objects: Vec<Arc<ApiObject>>,
+    write: impl Fn(usize, &ApiObject, &mut BytesMut) + Send,
     tail: &'static [u8],
 ) -> impl Iterator<Item = BytesMut> + Send {
     let (mut next, mut written, mut objects) = (Some(head), 0, objects.into_iter());
@@ -216,7 +222,7 @@ fn streamed(
 }
 
 /// Upper bound of what the objects take in JSON.
-fn json_size(objects: &[Arc<CachedObject>]) -> usize {
+fn json_size(objects: &[Arc<ApiObject>]) -> usize {
     objects.iter().map(|object| object.json_len() + 1).sum()
 }
 

@@ -23,7 +23,7 @@ pub async fn get(api: &Api, target: &Target, request: &Request) -> Result<Answer
     let version = parse_version(request.query.text("resourceVersion"))?;
     let object = get::get(api, target, version).await?;
     let is_large = is_large_answer(wanted, std::slice::from_ref(&object));
-    let answer = async { render::answer(StatusCode::OK, &target.kind, wanted, &object) };
+    let answer = async { render::object_answer(StatusCode::OK, &target.kind, wanted, &object) };
     api.flow.capacity().large_work.run_if(is_large, &request.user, answer).await
 }
 
@@ -32,7 +32,7 @@ pub async fn list(api: &Api, target: &Target, request: &Request) -> Result<Answe
     let selection = selection(target, &request.query)?;
     let listed = list::list(api, target, &selection, &list_options(&request.query)?).await?;
     let is_large = is_large_answer(wanted, &listed.items);
-    let answer = async { lists::answer(&target.kind, wanted, listed, accepts_gzip(&request.headers)) };
+    let answer = async { lists::list_answer(&target.kind, wanted, listed, accepts_gzip(&request.headers)) };
     api.flow.capacity().large_work.run_if(is_large, &request.user, answer).await
 }
 

@@ -16,20 +16,21 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::body::{self, Answer};
-use crate::cache::{CachedObject, encode};
+use crate::cache::{ApiObject, encode};
+pub use crate::compat::rendering::render::*;
 use crate::discovery;
 use crate::negotiate::{ACCEPTED, Encoding, Include, View, Wanted};
 
 /// One object as an answer.
-pub fn answer(
+pub(crate) fn object_answer(
     code: StatusCode,
     kind: &Kind,
     wanted: Wanted,
-    object: &CachedObject,
+    object: &ApiObject,
 ) -> Result<Answer, ApiError> {
     let json = match wanted.view {
-        View::Object => object_json(kind, object),
-        View::Metadata => metadata_json(wanted.meta_version, object),
+        View::Object => json_of(kind, object),
+        View::Metadata => metadata_of(wanted.meta_version, object),
         View::Table(include) => {
             let metadata = json!({ "resourceVersion": object.revision.to_string() });
             let table = table_of(kind, &[object.value()], include, metadata, true);
@@ -111,18 +112,18 @@ pub fn to_yaml(json: &[u8]) -> Result<String, ApiError> {
 }
 
 /// In the version of `kind`, resourceVersion included.
-pub fn object_json(kind: &Kind, object: &CachedObject) -> Bytes {
-    if kind.is_working_form() { object.json() } else { encode::served(&object_value(kind, object)) }
+pub(crate) fn json_of(kind: &Kind, object: &ApiObject) -> Bytes {
+    if kind.is_working_form() { object.json() } else { encode::served(&value_of(kind, object)) }
 }
 
-pub fn object_value(kind: &Kind, object: &CachedObject) -> Value {
+pub(crate) fn value_of(kind: &Kind, object: &ApiObject) -> Value {
     let mut value = object.value();
     kind.from_hub(&mut value);
     value
 }
 
 /// `PartialObjectMetadata`: copies the text of `metadata` without looking into it.
-pub fn metadata_json(api_version: &str, object: &CachedObject) -> Bytes {
+pub(crate) fn metadata_of(api_version: &str, object: &ApiObject) -> Bytes {
     object.read_metadata(|metadata| partial_object(api_version, metadata, object.revision))
 }
 

@@ -200,7 +200,7 @@ impl Stream {
         loop {
             while let Some(one) = self.given.pop_front() {
                 let before = out.len();
-                self.events.write(&one, out)?;
+                self.events.append(&one, out)?;
                 self.sent.event(out.len() - before);
                 if matches!(one, Given::InitialEnd(_)) {
                     self.sent.state(self.began.elapsed());
@@ -235,7 +235,7 @@ mod tests {
     use super::*;
     use prometheus_client::registry::Registry;
 
-    use crate::cache::{CachedObject, Event, EventKind, Snapshot};
+    use crate::cache::{ApiObject, EventKind, ObjectEvent, ResourceSnapshot};
     use crate::flowcontrol::{Asked, FlowControl, FlowControlConfig, FlowMetrics, Listing, TooMany};
     use crate::metrics::WatchMetrics;
     use crate::operations::watch::from_state;
@@ -279,9 +279,9 @@ mod tests {
         let mut stream = stream(&cache, kind);
         let map =
             json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": "m", "namespace": "n" } });
-        let map = CachedObject::decode(kind, map.to_string().into(), 8).expect("an object");
-        let event = Arc::new(Event::new(EventKind::Added, Arc::new(map), None));
-        cache.resource(kind).expect("it is stored").publish(vec![event], Snapshot::default());
+        let map = ApiObject::decode(kind, map.to_string().into(), 8).expect("an object");
+        let event = Arc::new(ObjectEvent::new(EventKind::Added, Arc::new(map), None));
+        cache.resource(kind).expect("it is stored").publish(vec![event], ResourceSnapshot::default());
         stream.shutdown.cancel();
         let mut last = Bytes::new();
         while let Some(chunk) = stream.next().await {
@@ -301,7 +301,7 @@ mod tests {
                 "metadata": { "name": format!("m{number}"), "namespace": "default" },
                 "data": { "a": "x".repeat(MAP_BYTES) },
             });
-            CachedObject::decode(kind, object.to_string().into(), 7).map(Arc::new).expect("an object")
+            ApiObject::decode(kind, object.to_string().into(), 7).map(Arc::new).expect("an object")
         });
         let cache = Cache::of_objects(kind, maps, 7);
         let mut stream = stream(&cache, kind);

@@ -6,7 +6,7 @@ use balsa_kinds::kinds::Kind;
 
 use super::resource::Request;
 use super::writing::content_type;
-use crate::cache::{CachedObject, Reader};
+use crate::cache::{ApiObject, Reader};
 use crate::limits::LARGE_WORK_BYTES;
 use crate::negotiate::{Encoding, View, Wanted};
 use crate::pipeline::Api;
@@ -39,19 +39,19 @@ pub(crate) fn is_large(api: &Api, kind: &Kind, info: &RequestInfo, body: &[u8], 
         Format::JsonPatch => true,
     };
     let namespace = if kind.namespaced { info.namespace.as_str() } else { "" };
-    let size = |object: &Arc<CachedObject>| object.size();
+    let size = |object: &Arc<ApiObject>| object.size();
     let stored_bytes = match (info.verb.as_str(), info.subresource.as_str()) {
         // Reads copy stored bytes, unless `is_large_answer` says otherwise.
         ("get", "" | "status") | ("list" | "watch", _) => None,
-        ("deletecollection", _) => api.cache.list(kind, namespace).iter().map(size).max(),
-        _ => api.cache.get(kind, namespace, &info.name).as_ref().map(size),
+        ("deletecollection", _) => api.cache.objects(kind, namespace).iter().map(size).max(),
+        _ => api.cache.object(kind, namespace, &info.name).as_ref().map(size),
     };
     may_grow || body.len() + stored_bytes.unwrap_or_default() >= LARGE_WORK_BYTES
 }
 
 /// Whether the answer means parsing all these objects at once. JSON is copied as it is stored, and lists in protobuf are
 /// converted a chunk at a time.
-pub(super) fn is_large_answer(wanted: Wanted, objects: &[Arc<CachedObject>]) -> bool {
+pub(super) fn is_large_answer(wanted: Wanted, objects: &[Arc<ApiObject>]) -> bool {
     let mut sizes = objects.iter().map(|object| object.size());
     match (wanted.view, wanted.encoding) {
         (View::Table(_), _) | (_, Encoding::Yaml) => sizes.sum::<usize>() >= LARGE_WORK_BYTES,

@@ -80,7 +80,7 @@ pub async fn create(api: &Api, target: &Target, request: &Request) -> Result<Ans
         return render::value_answer(code, wanted, &value);
     }
     let made = create::create(api, target, &writer, object).await?;
-    Ok(warned(render::answer(StatusCode::CREATED, &target.kind, wanted, &made)?, &warnings))
+    Ok(warned(render::object_answer(StatusCode::CREATED, &target.kind, wanted, &made)?, &warnings))
 }
 
 async fn bind(
@@ -140,7 +140,7 @@ pub async fn update(api: &Api, target: &Target, request: &Request) -> Result<Ans
         let written = update::update(api, target, &writer, object).await?;
         (if written.created { StatusCode::CREATED } else { StatusCode::OK }, written.object)
     };
-    Ok(warned(render::answer(code, &target.kind, wanted, &object)?, &warnings))
+    Ok(warned(render::object_answer(code, &target.kind, wanted, &object)?, &warnings))
 }
 
 pub async fn patch(api: &Api, target: &Target, request: &Request) -> Result<Answer, ApiError> {
@@ -167,7 +167,7 @@ pub async fn patch(api: &Api, target: &Target, request: &Request) -> Result<Answ
     let (object, warnings) = patch::patch(api, target, &writer, &patch)
         .await
         .map_err(|error| update::as_immutable_uid(target, error))?;
-    Ok(warned(render::answer(StatusCode::OK, &target.kind, wanted, &object)?, &warnings))
+    Ok(warned(render::object_answer(StatusCode::OK, &target.kind, wanted, &object)?, &warnings))
 }
 
 pub(crate) fn force_without_apply() -> ApiError {
@@ -199,7 +199,7 @@ async fn apply_patch(
         return Ok(warned(render::value_answer(StatusCode::OK, wanted, &value)?, &warnings));
     }
     let code = if written.created { StatusCode::CREATED } else { StatusCode::OK };
-    Ok(warned(render::answer(code, &target.kind, wanted, &written.object)?, &warnings))
+    Ok(warned(render::object_answer(code, &target.kind, wanted, &written.object)?, &warnings))
 }
 
 pub async fn delete(api: &Api, target: &Target, request: &Request) -> Result<Answer, ApiError> {
@@ -225,7 +225,7 @@ pub async fn delete(api: &Api, target: &Target, request: &Request) -> Result<Ans
     // kube-apiserver answers 202 only to this deprecated option.
     let waits = !deleted.gone && options.orphan_dependents == Some(false);
     let code = if waits { StatusCode::ACCEPTED } else { StatusCode::OK };
-    render::answer(code, &target.kind, wanted, &deleted.object)
+    render::object_answer(code, &target.kind, wanted, &deleted.object)
 }
 
 fn success(target: &Target, uid: &str) -> Status {
@@ -253,7 +253,7 @@ pub async fn delete_collection(api: &Api, target: &Target, request: &Request) ->
     }
     let listed = list::list(api, target, &selection, &page).await?;
     let listed = delete_collection::delete_listed(api, target, &writer, listed, &options).await?;
-    lists::answer(&target.kind, wanted, listed, accepts_gzip(&request.headers))
+    lists::list_answer(&target.kind, wanted, listed, accepts_gzip(&request.headers))
 }
 
 fn ignores_read_errors(api: &Api, request: &Request) -> Result<bool, ApiError> {

@@ -18,7 +18,7 @@ use balsa_schema::error::ApiError;
 use futures::future::join_all;
 
 use crate::body::Answer;
-use crate::cache::{CachedObject, Reader, core_object};
+use crate::cache::{ApiObject, Reader, core_object};
 use crate::discovery::metrics::{self, RESOURCES, Resource};
 use crate::negotiate::Wanted;
 use crate::operations::select::Selection;
@@ -75,7 +75,7 @@ fn resource_of(info: &RequestInfo) -> Result<&'static Resource, ApiError> {
 }
 
 /// The nodes or the running pods that the request selects.
-fn select(api: &Api, resource: &Resource, info: &RequestInfo) -> Result<Vec<Arc<CachedObject>>, ApiError> {
+fn select(api: &Api, resource: &Resource, info: &RequestInfo) -> Result<Vec<Arc<ApiObject>>, ApiError> {
     // The right to read metrics does not include the other fields of pods and nodes.
     let fields = FieldSelector::parse(&info.field_selector)
         .map_err(|error| ApiError::bad_request(error.to_string()))?;
@@ -92,16 +92,16 @@ fn select(api: &Api, resource: &Resource, info: &RequestInfo) -> Result<Vec<Arc<
         vec![core_object(&api.cache, resource.plural, &target.namespace, &target.name)?]
     } else {
         api.cache.complete(kind)?;
-        api.cache.list(kind, &target.namespace)
+        api.cache.objects(kind, &target.namespace)
     };
     selected.retain(|object| {
-        selection.matches(object)
+        selection.selects(object)
             && (!resource.is_namespaced || object.field("status.phase") == Some("Running"))
     });
     Ok(selected)
 }
 
-fn node_of(object: &CachedObject) -> &str {
+fn node_of(object: &ApiObject) -> &str {
     if object.namespace.is_empty() { &object.name } else { object.field("spec.nodeName").unwrap_or_default() }
 }
 

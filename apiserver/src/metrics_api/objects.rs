@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::figures::{Figures, Usage};
 use crate::body::Answer;
-use crate::cache::CachedObject;
+use crate::cache::ApiObject;
 use crate::discovery::metrics::{GROUP, Resource};
 use crate::http::render;
 use crate::negotiate::{View, Wanted};
@@ -17,13 +17,13 @@ use crate::request::RequestInfo;
 
 /// A node or a pod, with its usage.
 pub(super) struct Item<'a> {
-    object: &'a CachedObject,
+    object: &'a ApiObject,
     total: Usage,
     containers: Vec<(&'a str, Usage)>,
 }
 
 impl<'a> Item<'a> {
-    pub fn new(object: &'a CachedObject, figures: &'a Figures) -> Option<Self> {
+    pub fn new(object: &'a ApiObject, figures: &'a Figures) -> Option<Self> {
         if object.namespace.is_empty() {
             return Some(Self { object, total: figures.node()?, containers: Vec::new() });
         }

@@ -5,10 +5,10 @@ use balsa_schema::managed_fields;
 use serde_json::Value;
 
 use super::{create, patch, scale, update};
-use crate::cache::CachedObject;
+use crate::cache::ApiObject;
 use crate::limits;
 use crate::pipeline::change::{Change, Ownership, Seen, manager};
-use crate::pipeline::{Api, Target, Writer, Written};
+use crate::pipeline::{Api, Target, WriteOutcome, Writer};
 
 pub struct Apply {
     /// In the target's version: only the fields that the manager wants.
@@ -18,10 +18,15 @@ pub struct Apply {
 }
 
 /// An apply to a scale returns the scaled object.
-pub async fn apply(api: &Api, target: &Target, writer: &Writer, apply: Apply) -> Result<Written, ApiError> {
+pub async fn apply(
+    api: &Api,
+    target: &Target,
+    writer: &Writer,
+    apply: Apply,
+) -> Result<WriteOutcome, ApiError> {
     if target.subresource == "scale" {
         let object = scale::applied(api, target, writer, &apply).await?;
-        return Ok(Written { object, created: false });
+        return Ok(WriteOutcome { object, created: false });
     }
     let Apply { object, force } = apply;
     let change = Change {
@@ -37,7 +42,7 @@ pub async fn apply(api: &Api, target: &Target, writer: &Writer, apply: Apply) ->
             change.run_as("patch", api, |base, old| merged(target, writer, &object, force, base, old)).await;
         match changed {
             Err(error) if target.subresource.is_empty() && target.is_absent(&error) => warnings.restore(),
-            outcome => return outcome.map(|object| Written { object, created: false }),
+            outcome => return outcome.map(|object| WriteOutcome { object, created: false }),
         }
         match create_applied(api, target, writer, &object, force).await {
             Err(error) if error.is_already_exists() => warnings.restore(),
@@ -53,13 +58,13 @@ async fn create_applied(
     writer: &Writer,
     object: &Value,
     force: bool,
-) -> Result<Written, ApiError> {
+) -> Result<WriteOutcome, ApiError> {
     let mut new =
         managed_fields::apply(&*target.kind, None, object, &manager(target, writer, "Apply"), force)?;
     update::begin_create(target, writer, &mut new)?;
     update::require_create(api, target, writer).await?;
     let object = create::make(api, target, writer, new, true).await?;
-    Ok(Written { object, created: true })
+    Ok(WriteOutcome { object, created: true })
 }
 
 fn merged(
@@ -67,7 +72,7 @@ fn merged(
     writer: &Writer,
     applied: &Value,
     force: bool,
-    base: &CachedObject,
+    base: &ApiObject,
     old: &Value,
 ) -> Result<Value, ApiError> {
     let kind = &*target.kind;

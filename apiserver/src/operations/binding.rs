@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::admission::Operation;
-use crate::cache::CachedObject;
+use crate::cache::ApiObject;
 use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
 use crate::pipeline::{Api, Target, Writer, new_object};
 
@@ -31,7 +31,7 @@ pub async fn bind(api: &Api, target: &Target, writer: &Writer, binding: &Value) 
     let node = node_of(target, binding)?;
     let change =
         Change { target, writer, aspect: Aspect::Exact, ownership: Ownership::Done, seen: Seen::Body };
-    change.run(api, |base, old| bound(target, binding, node, base, old)).await.map(drop)
+    change.commit(api, |base, old| bound(target, binding, node, base, old)).await.map(drop)
 }
 
 fn node_of<'b>(target: &Target, binding: &'b Value) -> Result<&'b str, ApiError> {
@@ -56,7 +56,7 @@ fn bound(
     target: &Target,
     binding: &Value,
     node: &str,
-    base: &CachedObject,
+    base: &ApiObject,
     old: &Value,
 ) -> Result<Value, ApiError> {
     super::update::check_uid(target, binding, base)?;

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::list::Listed;
 use super::select::Selection;
-use crate::cache::{CachedObject, encode};
+use crate::cache::{ApiObject, encode};
 use crate::outbound::probe::healthz;
 use crate::pipeline::{Api, Target};
 
@@ -18,7 +18,7 @@ const SCHEDULER_PORT: u16 = 10259;
 
 const NAMES: [&str; 3] = ["controller-manager", "etcd-0", "scheduler"];
 
-pub async fn get(api: &Api, target: &Target) -> Result<Arc<CachedObject>, ApiError> {
+pub async fn get(api: &Api, target: &Target) -> Result<Arc<ApiObject>, ApiError> {
     if !NAMES.contains(&target.name.as_str()) {
         return Err(target.not_found());
     }
@@ -29,11 +29,11 @@ pub async fn list(api: &Api, target: &Target, selection: &Selection) -> Result<L
     let [controllers, etcd, scheduler] = NAMES.map(|name| status(api, target, name));
     let (controllers, etcd, scheduler) = tokio::join!(controllers, etcd, scheduler);
     let all = [controllers?, etcd?, scheduler?];
-    let items = all.into_iter().filter(|object| selection.matches(object)).collect();
+    let items = all.into_iter().filter(|object| selection.selects(object)).collect();
     Ok(Listed { items, revision: 0, continue_token: String::new(), remaining: None })
 }
 
-async fn status(api: &Api, target: &Target, name: &str) -> Result<Arc<CachedObject>, ApiError> {
+async fn status(api: &Api, target: &Target, name: &str) -> Result<Arc<ApiObject>, ApiError> {
     let health = match name {
         "scheduler" => healthz(SCHEDULER_PORT).await,
         "controller-manager" => healthz(CONTROLLER_MANAGER_PORT).await,
@@ -48,7 +48,7 @@ async fn status(api: &Api, target: &Target, name: &str) -> Result<Arc<CachedObje
         "metadata": { "name": name, "creationTimestamp": null },
         "conditions": [{ "type": "Healthy", "status": status, "message": message }],
     });
-    CachedObject::with_value(&target.kind, &object, encode::stored(&object), 0)
+    ApiObject::with_value(&target.kind, &object, encode::stored(&object), 0)
         .map(Arc::new)
         .map_err(ApiError::internal)
 }

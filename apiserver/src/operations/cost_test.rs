@@ -104,14 +104,13 @@ fn each_write_of_a_pod_takes_one_store_call_and_few_allocations() {
 }
 
 #[test]
-#[expect(clippy::disallowed_fields, reason = "it tells which objects are packed")]
 fn similar_pods_are_packed_and_a_later_page_comes_from_the_cache() {
     let server = Server::start();
     for name in ["a", "b", "c", "d"] {
         server.start_pod(name);
     }
     let (all, first) = (server.list(0, "").items, server.list(1, ""));
-    assert!(all[1..].iter().all(|pod| pod.bytes.is_empty()));
+    assert!(all[1..].iter().all(|pod| matches!(pod.content, crate::cache::object::Content::Packed(_))));
     for pod in &all {
         let stored = server
             .runtime
@@ -127,4 +126,21 @@ fn similar_pods_are_packed_and_a_later_page_comes_from_the_cache() {
     assert_eq!(server.list(0, "").items.len(), 4);
     let rest = server.list(0, &first.continue_token).items;
     assert!(rest.iter().map(std::sync::Arc::as_ptr).eq(all[1..].iter().map(std::sync::Arc::as_ptr)));
+}
+
+#[test]
+fn the_released_form_of_a_packed_object_has_its_bytes() {
+    let server = Server::start();
+    for name in ["a", "b"] {
+        server.start_pod(name);
+    }
+    let packed = server.list(0, "").items.remove(1);
+    assert!(matches!(packed.content, crate::cache::object::Content::Packed(_)));
+
+    let released =
+        server.runtime.block_on(crate::verbs::get::get(&server.api, &target("/a/pods/b"), Some(0))).unwrap();
+
+    assert!(packed.is_stored_as(&released.bytes));
+    assert_eq!(released.json(), packed.json());
+    assert!(released.metadata_text().contains(r#""name":"b""#));
 }

@@ -7,7 +7,7 @@ use balsa_schema::error::ApiError;
 use serde_json::Value;
 
 use super::parked::Parked;
-use crate::cache::{CachedObject, encode};
+use crate::cache::{ApiObject, encode};
 use crate::pipeline::{Api, Target, Writer, new_object};
 use crate::storage::StoreError;
 use crate::{conversion, limits};
@@ -18,7 +18,7 @@ pub async fn create(
     target: &Target,
     writer: &Writer,
     object: Value,
-) -> Result<Arc<CachedObject>, ApiError> {
+) -> Result<Arc<ApiObject>, ApiError> {
     make(api, target, writer, object, false).await
 }
 
@@ -29,7 +29,7 @@ pub async fn make(
     writer: &Writer,
     mut object: Value,
     applied: bool,
-) -> Result<Arc<CachedObject>, ApiError> {
+) -> Result<Arc<ApiObject>, ApiError> {
     target.prefix()?;
     let generates = meta::text(&object, "name").is_empty() && !meta::text(&object, "generateName").is_empty();
     let attempts = if generates { limits::GENERATE_NAME_ATTEMPTS } else { 1 };
@@ -51,7 +51,7 @@ async fn make_once(
     writer: &Writer,
     mut object: Value,
     applied: bool,
-) -> Result<Arc<CachedObject>, ApiError> {
+) -> Result<Arc<ApiObject>, ApiError> {
     new_object::settle_identity(&mut target, &mut object)?;
     let target = &target;
     let sent_revision: u64 = meta::text(&object, "resourceVersion").parse().unwrap_or(0);
@@ -76,7 +76,7 @@ async fn make_once(
         if bytes.len() > limits::STORED_OBJECT_BYTES {
             return Err(ApiError::request_entity_too_large(limits::STORED_OBJECT_BYTES));
         }
-        let mut made = CachedObject::with_value(hub, object, bytes.clone(), 0).map_err(ApiError::internal)?;
+        let mut made = ApiObject::with_value(hub, object, bytes.clone(), 0).map_err(ApiError::internal)?;
         drop(wanted);
         let parked = service.unwrap_or_else(|| Parked::encoded(bytes.clone()));
         let stored = match writer.dry_run {
@@ -90,7 +90,7 @@ async fn make_once(
             Ok(revision) => {
                 charge.settle(revision);
                 made.revision = revision;
-                return conversion::shown(&api.cache, &target.kind, Arc::new(made)).await;
+                return conversion::in_version(&api.cache, &target.kind, Arc::new(made)).await;
             }
             // Someone else was given the same address in the meantime.
             Err(StoreError::ClaimTaken { key }) => api.allocator.taken(&key),
@@ -105,6 +105,6 @@ async fn make_once(
 
 /// What a create would meet.
 async fn dry_run(api: &Api, target: &Target) -> Result<Result<(), StoreError>, ApiError> {
-    let existing = api.find(target).await?;
+    let existing = api.find_object(target).await?;
     Ok(if existing.is_some() { Err(StoreError::Exists) } else { Ok(()) })
 }

@@ -12,8 +12,8 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 use crate::admission::{self, Operation, Options};
-use crate::cache::{CachedObject, encode};
-use crate::pipeline::base::Base;
+use crate::cache::{ApiObject, encode};
+use crate::pipeline::base::BaseState;
 use crate::pipeline::{Api, Target, Writer};
 use crate::storage::{Claims, Guard, StoreError};
 use crate::{conversion, limits};
@@ -25,7 +25,7 @@ const ORPHAN: &str = "orphan";
 
 pub struct Deleted {
     /// The last state.
-    pub object: Arc<CachedObject>,
+    pub object: Arc<ApiObject>,
     /// False: only marked; it goes later.
     pub gone: bool,
 }
@@ -63,12 +63,12 @@ pub(super) async fn run(
     options: &DeleteOptions,
     admission: Admission,
 ) -> Result<Deleted, ApiError> {
-    let mut base = Base::guess(api, target).await?;
+    let mut base = BaseState::guess(api, target).await?;
     let warnings = writer.warnings.checkpoint();
     for _ in 0..limits::CONFLICT_ATTEMPTS {
         warnings.restore();
         let from = base.object.clone();
-        let old = conversion::shown(&api.cache, &target.kind, from.clone()).await?.value();
+        let old = conversion::in_version(&api.cache, &target.kind, from.clone()).await?.value();
         let admitted = match admission {
             Admission::Pending => admit(api, target, writer, options, &old).await,
             Admission::Done => Ok(()),
@@ -82,10 +82,10 @@ pub(super) async fn run(
             Ok(deleted)
                 if deleted.object.revision == from.revision && base.was_outdated(api, target).await? => {}
             Ok(deleted) => {
-                let object = conversion::shown(&api.cache, &target.kind, deleted.object).await?;
+                let object = conversion::in_version(&api.cache, &target.kind, deleted.object).await?;
                 return Ok(Deleted { object, ..deleted });
             }
-            Err(StoreError::Conflict { current: Some(current) }) => base = Base::found(target, current)?,
+            Err(StoreError::Conflict { current: Some(current) }) => base = BaseState::found(target, current)?,
             Err(error) => return Err(error.into_api(&target.group_resource(), &target.name)),
         }
     }
@@ -98,7 +98,7 @@ async fn step(
     target: &Target,
     writer: &Writer,
     options: &DeleteOptions,
-    base: &Arc<CachedObject>,
+    base: &Arc<ApiObject>,
 ) -> Result<Deleted, StoreError> {
     let old = base.value();
     let marked = marked(target, options, &old, Timestamp::now());
@@ -113,7 +113,7 @@ async fn step(
         // kube-apiserver marks a pod even if it removes it at once, and its answer shows that.
         let is_marked = old["metadata"]["deletionGracePeriodSeconds"] == 0;
         let object = if target.kind.is("", "pods") && !is_marked {
-            CachedObject::with_value(target.kind.stored(), &marked, encode::stored(&marked), revision)
+            ApiObject::with_value(target.kind.stored(), &marked, encode::stored(&marked), revision)
                 .map_err(|error| StoreError::Other(error.to_string()))?
         } else {
             base.deleted_at(revision)
@@ -131,7 +131,7 @@ async fn step(
             .update(&guard, bytes.clone(), target.kind.traits.ttl_seconds.is_some(), &Claims::default())
             .await?
     };
-    let object = CachedObject::with_value(target.kind.stored(), &marked, bytes, revision)
+    let object = ApiObject::with_value(target.kind.stored(), &marked, bytes, revision)
         .map_err(|error| StoreError::Other(error.to_string()))?;
     Ok(Deleted { object: Arc::new(object), gone: false })
 }
@@ -275,7 +275,7 @@ impl DeleteOptions {
 }
 
 impl Preconditions {
-    fn check(&self, target: &Target, base: &CachedObject) -> Result<(), ApiError> {
+    fn check(&self, target: &Target, base: &ApiObject) -> Result<(), ApiError> {
         if let Some(uid) = self.uid.as_deref().filter(|uid| *uid != base.uid) {
             return Err(target.conflict(&format!(
                 "Precondition failed: UID in precondition: {uid}, UID in object meta: {}",

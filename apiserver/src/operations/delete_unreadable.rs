@@ -3,7 +3,7 @@
 use balsa_schema::error::{ApiError, FieldError, GroupKind};
 use serde::Deserialize;
 
-use crate::pipeline::{Api, Target, Writer, decode};
+use crate::pipeline::{Api, Target, Writer, decode_stored};
 use crate::request::{DeleteOptions, Preconditions};
 use crate::storage::{Claims, Guard, StoreError};
 
@@ -28,7 +28,7 @@ pub(crate) async fn delete(
     let failed = |error: StoreError| error.into_api(&target.group_resource(), &target.name);
     let key = target.key(&api.store)?;
     let stored = api.store.get(&key).await.map_err(failed)?.ok_or_else(|| target.not_found())?;
-    if decode(target, stored.bytes, stored.revision).is_ok() {
+    if decode_stored(target, stored.bytes, stored.revision).is_ok() {
         let why = format!("the object can be read: delete it without {OPTION}");
         return Err(ApiError::conflict(&target.group_resource(), &target.name, &why));
     }

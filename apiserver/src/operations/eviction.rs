@@ -18,7 +18,7 @@ use super::delete::{self, Admission};
 use super::list::{ListOptions, list};
 use super::select::Selection;
 use crate::admission::{self, Operation};
-use crate::cache::CachedObject;
+use crate::cache::ApiObject;
 use crate::limits;
 use crate::pipeline::change::{Aspect, Change, Ownership, Seen};
 use crate::pipeline::{Api, Target, Writer, new_object};
@@ -91,10 +91,10 @@ impl Eviction<'_> {
     }
 
     /// Removes a pod that needs no budget; gives back one that does.
-    async fn remove_if_unprotected(&self) -> Result<Option<Arc<CachedObject>>, ApiError> {
+    async fn remove_if_unprotected(&self) -> Result<Option<Arc<ApiObject>>, ApiError> {
         let mut attempts = 1..limits::EVICTION_ATTEMPTS;
         loop {
-            let pod = self.api.read(&self.pod).await?;
+            let pod = self.api.read_object(&self.pod).await?;
             let seen = match budget::need(&pod.value()) {
                 budget::Need::Budget => return Ok(Some(pod)),
                 budget::Need::Unchanged => Some(pod.revision),
@@ -115,10 +115,10 @@ impl Eviction<'_> {
     }
 
     /// The budgets of the namespace, as the store has them now, that select the pod.
-    async fn budgets(&self, pod: &CachedObject) -> Result<Vec<Arc<CachedObject>>, ApiError> {
+    async fn budgets(&self, pod: &ApiObject) -> Result<Vec<Arc<ApiObject>>, ApiError> {
         let all = Selection::everything(&self.pod.namespace);
         let listed = list(self.api, &self.budget("")?, &all, &ListOptions::default()).await?;
-        let selects = |budget: &Arc<CachedObject>| budget::selects(&budget.value(), pod.labels());
+        let selects = |budget: &Arc<ApiObject>| budget::selects(&budget.value(), pod.labels());
         Ok(listed.items.into_iter().filter(selects).collect())
     }
 
@@ -136,7 +136,8 @@ impl Eviction<'_> {
         let change = Change::tracked(&target, &writer, Aspect::Status);
         let mut attempts = 1..limits::EVICTION_ATTEMPTS;
         loop {
-            let spent = change.run(self.api, |_, old| budget::spent(old, &self.pod.name, Timestamp::now()));
+            let spent =
+                change.commit(self.api, |_, old| budget::spent(old, &self.pod.name, Timestamp::now()));
             match spent.await {
                 // Many evictions at once write to the same budget.
                 Err(error) if error.is_conflict() && attempts.next().is_some() => {
@@ -161,7 +162,7 @@ impl Eviction<'_> {
         delete::run(self.api, &self.pod, self.writer, &options, Admission::Done).await.map(drop)
     }
 
-    async fn mark(&self, options: &DeleteOptions) -> Result<Arc<CachedObject>, ApiError> {
+    async fn mark(&self, options: &DeleteOptions) -> Result<Arc<ApiObject>, ApiError> {
         let target = Target { subresource: "status".to_owned(), ..self.pod.clone() };
         let writer = Writer::apiserver();
         let change = Change {
@@ -171,15 +172,15 @@ impl Eviction<'_> {
             ownership: Ownership::Done,
             seen: Seen::Body,
         };
-        let modify = |base: &CachedObject, old: &Value| {
+        let modify = |base: &ApiObject, old: &Value| {
             check_preconditions(options, base)?;
             Ok(disrupted(old, Timestamp::now()))
         };
-        change.run(self.api, modify).await
+        change.commit(self.api, modify).await
     }
 }
 
-fn check_preconditions(options: &DeleteOptions, pod: &CachedObject) -> Result<(), ApiError> {
+fn check_preconditions(options: &DeleteOptions, pod: &ApiObject) -> Result<(), ApiError> {
     let conflict = |why: &str| ApiError::conflict(&GroupResource::new("", "Pod"), &pod.name, why);
     let differs = |wanted: &Option<String>, found: &str| {
         wanted.clone().filter(|wanted| !wanted.is_empty() && wanted != found)

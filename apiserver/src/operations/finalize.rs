@@ -6,7 +6,7 @@ use balsa_kinds::meta;
 use balsa_schema::error::ApiError;
 use serde_json::Value;
 
-use crate::cache::CachedObject;
+use crate::cache::ApiObject;
 use crate::pipeline::change::{Aspect, Change};
 use crate::pipeline::{Api, Target, Writer};
 
@@ -15,9 +15,9 @@ pub async fn finalize(
     target: &Target,
     writer: &Writer,
     namespace: &Value,
-) -> Result<Arc<CachedObject>, ApiError> {
+) -> Result<Arc<ApiObject>, ApiError> {
     let change = Change::tracked(target, writer, Aspect::Exact);
-    let modify = |base: &CachedObject, old: &Value| {
+    let modify = |base: &ApiObject, old: &Value| {
         if let Some(version) = meta::resource_version(namespace)?
             && version != base.revision
         {
@@ -36,5 +36,5 @@ pub async fn finalize(
             Err(ApiError::invalid(&target.group_kind(), &target.name, errors))
         }
     };
-    change.run(api, modify).await
+    change.commit(api, modify).await
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use balsa_schema::error::ApiError;
 
-use crate::cache::CachedObject;
+use crate::cache::ApiObject;
 use crate::conversion;
 use crate::pipeline::{Api, Target};
 
@@ -13,18 +13,18 @@ pub async fn get(
     api: &Api,
     target: &Target,
     resource_version: Option<u64>,
-) -> Result<Arc<CachedObject>, ApiError> {
+) -> Result<Arc<ApiObject>, ApiError> {
     if target.kind.is("", "componentstatuses") {
         return Box::pin(super::component_status::get(api, target)).await;
     }
     let Some(at_least) = resource_version else {
-        return conversion::shown(&api.cache, &target.kind, api.read(target).await?).await;
+        return conversion::in_version(&api.cache, &target.kind, api.read_object(target).await?).await;
     };
     let resource = api.cache.resource(&target.kind).ok_or_else(ApiError::method_not_allowed)?;
     api.cache.of(&target.kind).wait_for(at_least).await?;
-    let snapshot = resource.snapshot();
+    let snapshot = resource.current();
     match snapshot.get(&target.namespace, &target.name) {
-        Some(object) => conversion::shown(&api.cache, &target.kind, object).await,
+        Some(object) => conversion::in_version(&api.cache, &target.kind, object).await,
         // What cannot be read is not absent.
         None => snapshot.complete().and(Err(target.not_found())),
     }

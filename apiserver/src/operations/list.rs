@@ -13,7 +13,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 
 use super::select::Selection;
-use crate::cache::{Cache, CachedObject, ResourceCache, Snapshot, Unreadable};
+use crate::cache::{ApiObject, Cache, ResourceCache, ResourceSnapshot, Unreadable};
 use crate::conversion;
 use crate::limits::FILL_PAGE_KEYS;
 use crate::pipeline::{Api, Target};
@@ -45,7 +45,7 @@ impl Default for ListOptions {
 
 #[derive(Clone)]
 pub struct Listed {
-    pub items: Vec<Arc<CachedObject>>,
+    pub items: Vec<Arc<ApiObject>>,
     pub revision: u64,
     /// Empty on the last page.
     pub continue_token: String,
@@ -77,10 +77,10 @@ pub async fn list(
         return Box::pin(super::component_status::list(api, target, selection)).await;
     }
     let listed = stored(api, target, selection, options).await?;
-    let mut items = conversion::all_shown(&api.cache, &target.kind, listed.items).await?;
+    let mut items = conversion::all_in_version(&api.cache, &target.kind, listed.items).await?;
     if selection.needs_conversion() {
         // The page gets shorter than its limit, which the API allows.
-        items.retain(|object| selection.matches_converted(object));
+        items.retain(|object| selection.selects_converted(object));
     }
     Ok(Listed { items, ..listed })
 }
@@ -135,7 +135,7 @@ async fn newest(
     target: &Target,
     resource: &ResourceCache,
     selection: &Selection,
-) -> Result<(Arc<Snapshot>, u64), ApiError> {
+) -> Result<(Arc<ResourceSnapshot>, u64), ApiError> {
     caught_up(api, target).await?;
     Ok(present_for(&api.cache, resource, selection))
 }
@@ -147,7 +147,7 @@ pub async fn caught_up(api: &Api, target: &Target) -> Result<u64, ApiError> {
 
 /// A snapshot and the revision at which it is exact. The cache's revision is read first: every event up to it is
 /// in the snapshot, and none after the snapshot's own last change.
-pub fn present(cache: &Cache, resource: &ResourceCache) -> (Arc<Snapshot>, u64) {
+pub fn present(cache: &Cache, resource: &ResourceCache) -> (Arc<ResourceSnapshot>, u64) {
     present_for(cache, resource, &Selection::everything(""))
 }
 
@@ -156,7 +156,7 @@ pub(super) fn present_for(
     cache: &Cache,
     resource: &ResourceCache,
     selection: &Selection,
-) -> (Arc<Snapshot>, u64) {
+) -> (Arc<ResourceSnapshot>, u64) {
     let revision = cache.of(&resource.kind).revision();
     let snapshot = resource.snapshot_about(selection.topic(&resource.kind).as_ref());
     let revision = revision.max(snapshot.last_change);
@@ -176,7 +176,7 @@ async fn at_revision(
     // A compacted revision expires for unchanged resources too, as clients and the conformance suite expect.
     if api.cache.of(&target.kind).revision() >= revision && !api.store.of(&target.kind).is_compacted(revision)
     {
-        let snapshot = resource.snapshot();
+        let snapshot = resource.current();
         if snapshot.last_change <= revision {
             return page(&snapshot, revision, selection, options.limit, after);
         }
@@ -198,7 +198,7 @@ async fn at_revision(
 }
 
 fn page(
-    snapshot: &Snapshot,
+    snapshot: &ResourceSnapshot,
     revision: u64,
     selection: &Selection,
     limit: usize,
@@ -206,14 +206,14 @@ fn page(
 ) -> Result<Listed, ApiError> {
     snapshot.complete()?;
     if let (Some(name), false) = (selection.name(), selection.namespace.is_empty()) {
-        let found = snapshot.get(&selection.namespace, name).filter(|object| selection.matches(object));
+        let found = snapshot.get(&selection.namespace, name).filter(|object| selection.selects(object));
         let items = found.into_iter().collect();
         return Ok(Listed { items, revision, continue_token: String::new(), remaining: None });
     }
     let mut candidates = snapshot.iter(&selection.namespace, after);
-    let mut matching = candidates.by_ref().filter(|object| selection.matches(object));
+    let mut matching = candidates.by_ref().filter(|object| selection.selects(object));
     let most = if limit == 0 { usize::MAX } else { limit };
-    let items: Vec<Arc<CachedObject>> = matching.by_ref().take(most).cloned().collect();
+    let items: Vec<Arc<ApiObject>> = matching.by_ref().take(most).cloned().collect();
     let more = limit != 0 && matching.next().is_some();
     if !more {
         return Ok(Listed { items, revision, continue_token: String::new(), remaining: None });
@@ -251,7 +251,7 @@ async fn from_history(
     };
     let most = if limit == 0 { usize::MAX } else { limit };
     let mut asked = most.min(FILL_PAGE_KEYS as usize);
-    let mut items: Vec<Arc<CachedObject>> = Vec::new();
+    let mut items: Vec<Arc<ApiObject>> = Vec::new();
     loop {
         let fetched = api.store.of(&target.kind).range(start, end.clone(), asked as i64, revision).await?;
         for (at, kv) in fetched.kvs.iter().enumerate() {
@@ -277,12 +277,11 @@ fn selected(
     target: &Target,
     selection: &Selection,
     kv: &KeyValue,
-) -> Result<Option<Arc<CachedObject>>, Unreadable> {
-    let object =
-        CachedObject::decode(target.kind.stored(), kv.value.clone(), kv.mod_revision as u64).map_err(
-            |error| Unreadable { key: String::from_utf8_lossy(&kv.key).into(), why: error.to_string() },
-        )?;
-    Ok(selection.matches(&object).then(|| Arc::new(object)))
+) -> Result<Option<Arc<ApiObject>>, Unreadable> {
+    let object = ApiObject::decode(target.kind.stored(), kv.value.clone(), kv.mod_revision as u64).map_err(
+        |error| Unreadable { key: String::from_utf8_lossy(&kv.key).into(), why: error.to_string() },
+    )?;
+    Ok(selection.selects(&object).then(|| Arc::new(object)))
 }
 
 fn encode_token(revision: i64, start: &str) -> String {

@@ -10,7 +10,7 @@ use balsa_schema::{FieldValidation, patch};
 use serde_json::Value;
 
 use super::update;
-use crate::cache::CachedObject;
+use crate::cache::ApiObject;
 use crate::limits;
 use crate::pipeline::change::Change;
 use crate::pipeline::{Api, Target, Writer, body};
@@ -34,11 +34,11 @@ pub async fn patch(
     target: &Target,
     writer: &Writer,
     patch: &Patch<'_>,
-) -> Result<(Arc<CachedObject>, Vec<String>), ApiError> {
+) -> Result<(Arc<ApiObject>, Vec<String>), ApiError> {
     refuse_strategic(target, patch)?;
     let change = Change::tracked(target, writer, update::aspect_of(target));
     let warnings = parking_lot::Mutex::new(Vec::new());
-    let modify = |base: &CachedObject, old: &Value| {
+    let modify = |base: &ApiObject, old: &Value| {
         let work = || patched(target, patch, base, old);
         let is_large = patch.body.len() + base.size() > limits::PATCH_INLINE_BYTES;
         let (new, texts) = if is_large { cel::aside(work) } else { work() }?;
@@ -63,7 +63,7 @@ pub(super) fn refuse_strategic(target: &Target, patch: &Patch<'_>) -> Result<(),
 fn patched(
     target: &Target,
     patch: &Patch<'_>,
-    base: &CachedObject,
+    base: &ApiObject,
     old: &Value,
 ) -> Result<(Value, Vec<String>), ApiError> {
     let kind = &target.kind;
@@ -87,7 +87,7 @@ fn patched(
 }
 
 /// Checks the identity and the preconditions of a patched object, and gives it its defaults and the working version.
-pub(super) fn finish(target: &Target, new: &mut Value, base: &CachedObject) -> Result<(), ApiError> {
+pub(super) fn finish(target: &Target, new: &mut Value, base: &ApiObject) -> Result<(), ApiError> {
     update::settle(target, new)?;
     update::check_revision(target, new, base)?;
     // The status of a custom resource ignores the rest of the metadata.

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use super::apply::Apply;
 use super::patch::{Patch, PatchType, refuse_another_type, refuse_strategic};
 use super::update::{check_revision, check_uid, settle};
-use crate::cache::CachedObject;
+use crate::cache::ApiObject;
 use crate::pipeline::change::{Aspect, Change, Face, Ownership, Seen, manager};
 use crate::pipeline::{Api, Target, Writer};
 
@@ -35,7 +35,7 @@ pub async fn get(api: &Api, target: &Target) -> Result<Value, ApiError> {
 pub async fn update(api: &Api, target: &Target, writer: &Writer, scale: &Value) -> Result<Value, ApiError> {
     let mut scale = scale.clone();
     settle(target, &mut scale)?;
-    let replace = |base: &CachedObject, present: &Value| {
+    let replace = |base: &ApiObject, present: &Value| {
         check_uid(target, &scale, base)?;
         Ok(tracked(target, writer, present, scale.clone()))
     };
@@ -49,7 +49,7 @@ pub async fn patch(
     patch: &Patch<'_>,
 ) -> Result<Value, ApiError> {
     refuse_strategic(target, patch)?;
-    let modify = |_: &CachedObject, present: &Value| {
+    let modify = |_: &ApiObject, present: &Value| {
         let patched = match patch.patch_type {
             PatchType::Json => patches::json(SCALE, present, patch.body)?,
             PatchType::Merge => patches::merge(SCALE, present, patch.body)?,
@@ -69,9 +69,9 @@ pub(super) async fn applied(
     target: &Target,
     writer: &Writer,
     apply: &Apply,
-) -> Result<Arc<CachedObject>, ApiError> {
+) -> Result<Arc<ApiObject>, ApiError> {
     let manager = Manager { api_version: SCALE.api_version(), ..manager(target, writer, "Apply") };
-    let merge = |_: &CachedObject, present: &Value| {
+    let merge = |_: &ApiObject, present: &Value| {
         managed_fields::apply(SCALE, Some(present), &apply.object, &manager, apply.force)
     };
     write(api, target, writer, "patch", merge).await
@@ -89,13 +89,13 @@ async fn write(
     target: &Target,
     writer: &Writer,
     verb: &str,
-    wanted: impl Fn(&CachedObject, &Value) -> Result<Value, ApiError>,
-) -> Result<Arc<CachedObject>, ApiError> {
+    wanted: impl Fn(&ApiObject, &Value) -> Result<Value, ApiError>,
+) -> Result<Arc<ApiObject>, ApiError> {
     let scale_of = ScaleOf(target);
     let seen = Seen::Through(&scale_of);
     let change = Change { target, writer, aspect: Aspect::Object, ownership: Ownership::Done, seen };
     let path = custom(target).map_or(".spec.replicas", |scale| scale.spec_replicas.as_str());
-    let modify = |base: &CachedObject, old: &Value| {
+    let modify = |base: &ApiObject, old: &Value| {
         let mut present = view(target, old)?;
         if custom(target).is_some() && old.pointer(&path.replace('.', "/")).is_none() {
             present["spec"]["replicas"] = UNSET_REPLICAS.into();

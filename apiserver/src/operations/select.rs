@@ -5,7 +5,7 @@ use balsa_machinery::field_selector::FieldSelector;
 use balsa_machinery::selector::Selector;
 use balsa_schema::error::ApiError;
 
-use crate::cache::CachedObject;
+use crate::cache::ApiObject;
 use crate::cache::topics::{NODE_FIELD, Topic};
 use crate::pipeline::Target;
 
@@ -69,11 +69,11 @@ impl Selection {
     }
 
     /// The second half of the test, for an object that [`Selection::matches`] and has been converted.
-    pub fn matches_converted(&self, object: &CachedObject) -> bool {
+    pub(crate) fn selects_converted(&self, object: &ApiObject) -> bool {
         self.converted_fields.matches_with(|field| object.field(field))
     }
 
-    pub fn matches(&self, object: &CachedObject) -> bool {
+    pub(crate) fn selects(&self, object: &ApiObject) -> bool {
         (self.namespace.is_empty() || object.namespace == self.namespace)
             && (self.fields.is_everything() || self.fields.matches_with(|field| object.field(field)))
             && (self.labels.is_everything() || self.labels.matches(object.labels()))

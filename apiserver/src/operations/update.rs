@@ -7,9 +7,9 @@ use serde_json::Value;
 
 use super::create;
 use super::parked::Parked;
-use crate::cache::CachedObject;
+use crate::cache::ApiObject;
 use crate::pipeline::change::{Aspect, Change};
-use crate::pipeline::{Api, Target, Writer, Written, new_object};
+use crate::pipeline::{Api, Target, WriteOutcome, Writer, new_object};
 
 const UID_PRECONDITION: &str = "Precondition failed: UID in precondition: ";
 
@@ -19,24 +19,27 @@ pub async fn update(
     target: &Target,
     writer: &Writer,
     mut object: Value,
-) -> Result<Written, ApiError> {
+) -> Result<WriteOutcome, ApiError> {
     settle(target, &mut object)?;
     meta::drop_repeated_owners(&mut object, &writer.warnings);
     let may_create = target.kind.traits.create_on_update && target.subresource.is_empty();
     let (sent, first) = (Parked::of(&object), parking_lot::Mutex::new(Some(object)));
-    let modify = |base: &CachedObject, _: &Value| {
+    let modify = |base: &ApiObject, _: &Value| {
         replacement(target, first.lock().take().map_or_else(|| sent.object(), Ok)?, base)
     };
     let warnings = writer.warnings.checkpoint();
-    match Change::tracked(target, writer, aspect_of(target)).run(api, modify).await {
+    match Change::tracked(target, writer, aspect_of(target)).commit(api, modify).await {
         Err(error) if may_create && target.is_absent(&error) => {
             warnings.restore();
             let mut sent = sent.object()?;
             require_create(api, target, writer).await?;
             begin_create(target, writer, &mut sent)?;
-            Ok(Written { object: Box::pin(create::create(api, target, writer, sent)).await?, created: true })
+            Ok(WriteOutcome {
+                object: Box::pin(create::create(api, target, writer, sent)).await?,
+                created: true,
+            })
         }
-        changed => changed.map(|object| Written { object, created: false }),
+        changed => changed.map(|object| WriteOutcome { object, created: false }),
     }
 }
 
@@ -91,7 +94,7 @@ pub(super) fn settle(target: &Target, object: &mut Value) -> Result<(), ApiError
     Ok(())
 }
 
-fn replacement(target: &Target, mut wanted: Value, base: &CachedObject) -> Result<Value, ApiError> {
+fn replacement(target: &Target, mut wanted: Value, base: &ApiObject) -> Result<Value, ApiError> {
     target.kind.default_and_convert(&mut wanted);
     check_uid(target, &wanted, base)?;
     check_revision(target, &wanted, base)?;
@@ -99,7 +102,7 @@ fn replacement(target: &Target, mut wanted: Value, base: &CachedObject) -> Resul
 }
 
 /// A resourceVersion in the wanted object is a precondition. Some kinds require one.
-pub(super) fn check_revision(target: &Target, wanted: &Value, base: &CachedObject) -> Result<(), ApiError> {
+pub(super) fn check_revision(target: &Target, wanted: &Value, base: &ApiObject) -> Result<(), ApiError> {
     match meta::resource_version(wanted)? {
         Some(version) if version != base.revision => {
             Err(ApiError::modified(&target.group_resource(), &target.name))
@@ -113,7 +116,7 @@ pub(super) fn check_revision(target: &Target, wanted: &Value, base: &CachedObjec
 }
 
 /// A uid in the wanted object is a precondition.
-pub fn check_uid(target: &Target, wanted: &Value, base: &CachedObject) -> Result<(), ApiError> {
+pub fn check_uid(target: &Target, wanted: &Value, base: &ApiObject) -> Result<(), ApiError> {
     let uid = meta::text(wanted, "uid");
     if uid.is_empty() || uid == base.uid {
         return Ok(());

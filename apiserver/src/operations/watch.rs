@@ -20,7 +20,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use super::list::{caught_up, present_for};
 use super::select::Selection;
 use crate::cache::topics::Topic;
-use crate::cache::{Cache, CachedObject, Event, EventKind, Position, ResourceCache, Snapshot};
+use crate::cache::{ApiObject, Cache, EventKind, ObjectEvent, Position, ResourceCache, ResourceSnapshot};
 use crate::client_faults::WatchFaults;
 use crate::flowcontrol::{Place, Watched};
 use crate::pipeline::{Api, Target};
@@ -39,13 +39,13 @@ pub enum Start {
 /// What a subscriber is given.
 pub enum Given {
     /// An object of the initial state.
-    Initial(Arc<CachedObject>),
+    Initial(Arc<ApiObject>),
     /// The initial state is complete; it is that of the revision.
     InitialEnd(u64),
     /// A change, as this subscriber sees it.
-    Event(EventKind, Arc<Event>),
+    Event(EventKind, Arc<ObjectEvent>),
     /// An object or a change in another version than the stored one.
-    Converted(EventKind, Arc<CachedObject>),
+    Converted(EventKind, Arc<ApiObject>),
 }
 
 impl Given {
@@ -58,7 +58,7 @@ impl Given {
     }
 
     /// For events that leave the selection: the state before, at the revision of the change.
-    pub fn object(&self) -> Option<Arc<CachedObject>> {
+    pub fn object(&self) -> Option<Arc<ApiObject>> {
         match self {
             Given::Initial(object) | Given::Converted(_, object) => Some(object.clone()),
             Given::InitialEnd(_) => None,
@@ -68,7 +68,7 @@ impl Given {
     }
 
     /// The selected state that an event replaces, at the revision of the event.
-    fn before(&self) -> Option<Arc<CachedObject>> {
+    fn before(&self) -> Option<Arc<ApiObject>> {
         let Given::Event(EventKind::Modified | EventKind::Deleted, event) = self else { return None };
         Some(Arc::new(event.previous.as_ref()?.deleted_at(event.revision())))
     }
@@ -88,7 +88,7 @@ pub struct Watcher {
     news: watch::Receiver<u64>,
     /// None once it is out.
     initial: Option<Initial>,
-    batch: Vec<Arc<Event>>,
+    batch: Vec<Arc<ObjectEvent>>,
     /// Events gather until then.
     paused_until: Option<Instant>,
     /// None for one that is of no account to writes.
@@ -98,7 +98,7 @@ pub struct Watcher {
 
 /// The state that a watch begins with.
 struct Initial {
-    snapshot: Arc<Snapshot>,
+    snapshot: Arc<ResourceSnapshot>,
     /// Key of the last object given.
     after: Option<SmolStr>,
     /// The revision to tell at the end.
@@ -156,7 +156,7 @@ async fn open(
 }
 
 fn after(resource: Arc<ResourceCache>, selection: Selection, revision: u64) -> Result<Watcher, ApiError> {
-    resource.snapshot().complete()?;
+    resource.current().complete()?;
     let position = resource
         .position_after(revision)
         .map_err(|oldest| ApiError::too_old_resource_version(revision, oldest))?;
@@ -296,8 +296,8 @@ impl Watcher {
         let may_cross = |one: &Given| self.selection.needs_conversion() && one.kind() == EventKind::Modified;
         let states = |one: &Given| [one.object(), may_cross(one).then(|| one.before()).flatten()];
         let stored = given.iter().flat_map(states).flatten().collect();
-        let mut converted = conversion::all_shown(cache, kind, stored).await?.into_iter();
-        let mut next = || converted.next().filter(|object| self.selection.matches_converted(object));
+        let mut converted = conversion::all_in_version(cache, kind, stored).await?.into_iter();
+        let mut next = || converted.next().filter(|object| self.selection.selects_converted(object));
         let seen = |one: Given| match one {
             Given::InitialEnd(_) => Some(one),
             _ if may_cross(&one) => {
@@ -322,7 +322,7 @@ impl Drop for Watcher {
 impl Initial {
     /// The next objects; false: there are no more.
     fn take(&mut self, selection: &Selection, out: &mut Vec<Given>) -> bool {
-        let matches = |object: &&Arc<CachedObject>| selection.matches(object);
+        let matches = |object: &&Arc<ApiObject>| selection.selects(object);
         let before = out.len();
         let rest = self.snapshot.iter(&selection.namespace, self.after.as_deref()).filter(matches);
         out.extend(rest.take(limits::WINDOW_BATCH).cloned().map(Given::Initial));
@@ -335,9 +335,9 @@ impl Initial {
 }
 
 /// What a change is to a watcher of the selection; None: nothing.
-fn seen_as(selection: &Selection, event: &Event) -> Option<EventKind> {
-    let before = event.previous.as_ref().is_some_and(|previous| selection.matches(previous));
-    let after = event.kind != EventKind::Deleted && selection.matches(&event.object);
+fn seen_as(selection: &Selection, event: &ObjectEvent) -> Option<EventKind> {
+    let before = event.previous.as_ref().is_some_and(|previous| selection.selects(previous));
+    let after = event.kind != EventKind::Deleted && selection.selects(&event.object);
     crossing(before, after)
 }
 

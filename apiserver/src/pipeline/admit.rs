@@ -60,7 +60,7 @@ impl Api {
         Box::pin(self.catch_up(target)).await?;
         let has_changed = |(group, plural): (&str, &str)| {
             let resource = kinds::lookup_resource(group, plural).and_then(|kind| self.cache.resource(kind));
-            resource.is_some_and(|resource| resource.snapshot().last_change > seen)
+            resource.is_some_and(|resource| resource.current().last_change > seen)
         };
         if REFERENCED.into_iter().any(has_changed) {
             admission::admit(ctx, object, None).await

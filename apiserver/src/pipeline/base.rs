@@ -12,26 +12,28 @@ use std::sync::Arc;
 
 use balsa_schema::error::ApiError;
 
-use super::{Api, Target, decode};
-use crate::cache::CachedObject;
+use super::{Api, Target, decode_stored};
+use crate::cache::ApiObject;
+pub use crate::compat::writes::Base;
 use crate::storage::Stored;
 
-pub struct Base {
-    pub object: Arc<CachedObject>,
-    is_guess: bool,
+#[doc(hidden)]
+pub struct BaseState {
+    pub object: Arc<ApiObject>,
+    pub(crate) is_guess: bool,
 }
 
-impl Base {
-    pub async fn guess(api: &Api, target: &Target) -> Result<Base, ApiError> {
+impl BaseState {
+    pub async fn guess(api: &Api, target: &Target) -> Result<BaseState, ApiError> {
         match api.cached(target) {
-            Some(object) => Ok(Base { object, is_guess: true }),
-            None => Ok(Base { object: api.read(target).await?, is_guess: false }),
+            Some(object) => Ok(BaseState { object, is_guess: true }),
+            None => Ok(BaseState { object: api.read_object(target).await?, is_guess: false }),
         }
     }
 
     /// The state that a failed guard found.
-    pub fn found(target: &Target, current: Stored) -> Result<Base, ApiError> {
-        Ok(Base { object: decode(target, current.bytes, current.revision)?, is_guess: false })
+    pub fn found(target: &Target, current: Stored) -> Result<BaseState, ApiError> {
+        Ok(BaseState { object: decode_stored(target, current.bytes, current.revision)?, is_guess: false })
     }
 
     /// Replaces a guess by the store's state. True if they differ: the caller then starts over.
@@ -40,7 +42,7 @@ impl Base {
             return Ok(false);
         }
         let guessed = self.object.revision;
-        *self = Base { object: api.read(target).await?, is_guess: false };
+        *self = BaseState { object: api.read_object(target).await?, is_guess: false };
         Ok(self.object.revision != guessed)
     }
 }

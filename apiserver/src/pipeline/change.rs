@@ -1,6 +1,6 @@
 //! A changed object: read, modify, write, guarded by the revision that was read.
 //!
-//! The first [`Base`] is a guess from the cache. A write that meets a newer state starts over from it; the modification decides
+//! The first [`BaseState`] is a guess from the cache. A write that meets a newer state starts over from it; the modification decides
 //! whether that is a conflict (it sees the new base).
 //! An object that is being deleted and has nothing left to wait for is removed instead of written.
 
@@ -15,11 +15,11 @@ use balsa_schema::managed_fields::{self, Manager};
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::base::Base;
+use super::base::BaseState;
 use super::{Api, Target, Writer, check_nesting, parameter_rights};
 use crate::admission::{self, AdmissionContext, Charge, Operation, PluginName};
 use crate::authz::{check_escalation, check_grants, check_signer};
-use crate::cache::{CachedObject, encode};
+use crate::cache::{ApiObject, encode};
 use crate::metrics::Step;
 use crate::storage::{Claims, Guard, StoreError};
 use crate::{conversion, limits};
@@ -116,11 +116,11 @@ impl<'a> Change<'a> {
     }
 
     /// `modify` gets the present object in its working version, and returns the wanted one in the same.
-    pub async fn run(
+    pub(crate) async fn commit(
         &self,
         api: &Api,
-        modify: impl Fn(&CachedObject, &Value) -> Result<Value, ApiError>,
-    ) -> Result<Arc<CachedObject>, ApiError> {
+        modify: impl Fn(&ApiObject, &Value) -> Result<Value, ApiError>,
+    ) -> Result<Arc<ApiObject>, ApiError> {
         self.run_as("update", api, modify).await
     }
 
@@ -129,14 +129,14 @@ impl<'a> Change<'a> {
         &self,
         verb: &str,
         api: &Api,
-        modify: impl Fn(&CachedObject, &Value) -> Result<Value, ApiError>,
-    ) -> Result<Arc<CachedObject>, ApiError> {
-        let mut base = Base::guess(api, self.target).await?;
+        modify: impl Fn(&ApiObject, &Value) -> Result<Value, ApiError>,
+    ) -> Result<Arc<ApiObject>, ApiError> {
+        let mut base = BaseState::guess(api, self.target).await?;
         let warnings = self.writer.warnings.checkpoint();
         for _ in 0..limits::CONFLICT_ATTEMPTS {
             warnings.restore();
             let from = base.object.clone();
-            let old = conversion::shown(&api.cache, &self.target.kind, from.clone()).await?.value();
+            let old = conversion::in_version(&api.cache, &self.target.kind, from.clone()).await?.value();
             let attempt = match modify(&from, &old) {
                 Ok(new) => self.prepare(verb, api, &old, new).await,
                 Err(error) => Err(error),
@@ -149,13 +149,13 @@ impl<'a> Change<'a> {
             match self.write(api, &from, [old, new], &claims, &charge).await {
                 Ok(object)
                     if object.revision == from.revision && base.was_outdated(api, self.target).await? => {}
-                Ok(object) => return conversion::shown(&api.cache, &self.target.kind, object).await,
+                Ok(object) => return conversion::in_version(&api.cache, &self.target.kind, object).await,
                 // Someone else was given the same address in the meantime.
                 Err(StoreError::ClaimTaken { key }) => api.allocator.taken(&key),
                 // Someone else has used up a part of the quota.
                 Err(StoreError::Outdated { revision }) => charge.settle(revision),
                 Err(StoreError::Conflict { current: Some(current) }) => {
-                    base = Base::found(self.target, current)?
+                    base = BaseState::found(self.target, current)?
                 }
                 Err(error) => return Err(error.into_api(&self.target.group_resource(), &self.target.name)),
             }
@@ -301,11 +301,11 @@ impl<'a> Change<'a> {
     async fn write(
         &self,
         api: &Api,
-        base: &Arc<CachedObject>,
+        base: &Arc<ApiObject>,
         [old, new]: [Value; 2],
         claims: &Claims,
         charge: &Charge,
-    ) -> Result<Arc<CachedObject>, StoreError> {
+    ) -> Result<Arc<ApiObject>, StoreError> {
         let hub = self.target.kind.stored();
         let bytes = encode::stored(&new);
         let prefix = self.target.kind.prefix().unwrap_or_default();
@@ -317,7 +317,7 @@ impl<'a> Change<'a> {
             return Ok(base.clone());
         }
         let decoded = |revision| {
-            CachedObject::with_value(hub, &new, bytes.clone(), revision)
+            ApiObject::with_value(hub, &new, bytes.clone(), revision)
                 .map_err(|error| StoreError::Other(error.to_string()))
         };
         if self.writer.dry_run {

@@ -28,7 +28,7 @@ use crate::admission::{
 use crate::audit::{AuditContext, Auditor};
 use crate::authn::Authenticator;
 use crate::authz::Authorizer;
-use crate::cache::{Cache, CachedObject, Reader};
+use crate::cache::{ApiObject, Cache, Reader};
 use crate::flowcontrol::FlowControl;
 use crate::outbound::AggregationConfig;
 use crate::outbound::kubelets::Kubelets;
@@ -193,8 +193,9 @@ impl Writer {
 }
 
 /// The outcome of a write.
-pub struct Written {
-    pub object: Arc<CachedObject>,
+#[doc(hidden)]
+pub struct WriteOutcome {
+    pub object: Arc<ApiObject>,
     pub created: bool,
 }
 
@@ -232,11 +233,11 @@ impl Api {
     }
 
     /// The object as the store has it now (linearizable).
-    pub async fn read(&self, target: &Target) -> Result<Arc<CachedObject>, ApiError> {
-        self.find(target).await?.ok_or_else(|| target.not_found())
+    pub(crate) async fn read_object(&self, target: &Target) -> Result<Arc<ApiObject>, ApiError> {
+        self.find_object(target).await?.ok_or_else(|| target.not_found())
     }
 
-    pub async fn find(&self, target: &Target) -> Result<Option<Arc<CachedObject>>, ApiError> {
+    pub(crate) async fn find_object(&self, target: &Target) -> Result<Option<Arc<ApiObject>>, ApiError> {
         let key = target.key(&self.store)?;
         let found =
             self.store.get(&key).await.map_err(|e| e.into_api(&target.group_resource(), &target.name))?;
@@ -246,15 +247,15 @@ impl Api {
             Some(cached) if cached.revision == stored.revision && cached.is_stored_as(&stored.bytes) => {
                 Ok(Some(cached))
             }
-            _ => decode(target, stored.bytes, stored.revision).map(Some),
+            _ => decode_stored(target, stored.bytes, stored.revision).map(Some),
         }
     }
 
     /// The object as the cache has it, or else the store: possibly older than the store's, never newer.
-    pub async fn guess(&self, target: &Target) -> Result<Option<Arc<CachedObject>>, ApiError> {
+    pub(crate) async fn guess_object(&self, target: &Target) -> Result<Option<Arc<ApiObject>>, ApiError> {
         match self.cached(target) {
             Some(object) => Ok(Some(object)),
-            None => self.find(target).await,
+            None => self.find_object(target).await,
         }
     }
 
@@ -271,8 +272,8 @@ impl Api {
         Ok(())
     }
 
-    fn cached(&self, target: &Target) -> Option<Arc<CachedObject>> {
-        self.cache.get(&target.kind, &target.namespace, &target.name)
+    fn cached(&self, target: &Target) -> Option<Arc<ApiObject>> {
+        self.cache.object(&target.kind, &target.namespace, &target.name)
     }
 }
 
@@ -284,8 +285,12 @@ fn check_nesting(object: &Value) -> Result<(), ApiError> {
     Err(ApiError::bad_request(format!("the object cannot be stored: {}", measure::TOO_DEEP)))
 }
 
-pub fn decode(target: &Target, bytes: bytes::Bytes, revision: u64) -> Result<Arc<CachedObject>, ApiError> {
-    CachedObject::decode(target.kind.stored(), bytes, revision)
+pub(crate) fn decode_stored(
+    target: &Target,
+    bytes: bytes::Bytes,
+    revision: u64,
+) -> Result<Arc<ApiObject>, ApiError> {
+    ApiObject::decode(target.kind.stored(), bytes, revision)
         .map(Arc::new)
         .map_err(|error| ApiError::internal(format!("{}: {error}", target.name)))
 }

@@ -73,5 +73,5 @@ async fn policy_of(api: &Api, binding: &Target, name: &str) -> Result<Value, Api
         return Ok(Value::Null);
     };
     let policy = Target { kind, namespace: String::new(), name: name.to_owned(), subresource: String::new() };
-    Ok(api.find(&policy).await?.map(|policy| policy.value()).unwrap_or_default())
+    Ok(api.find_object(&policy).await?.map(|policy| policy.value()).unwrap_or_default())
 }

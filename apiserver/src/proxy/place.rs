@@ -62,7 +62,7 @@ impl<'a> Named<'a> {
 
 pub async fn pod(api: &Api, target: &Target, path: String) -> Result<Upstream, ApiError> {
     let named = Named::parse(&target.name, "pod")?;
-    let pod = api.read(&target.named(&target.namespace, named.name)).await?.value();
+    let pod = api.read_object(&target.named(&target.namespace, named.name)).await?.value();
     let containers = pod["spec"]["containers"].as_array();
     let first = containers.into_iter().flatten().find_map(|one| one["ports"][0]["containerPort"].as_u64());
     let port = named.port_or(first)?;
@@ -131,7 +131,7 @@ fn name_of_port(service: &Value, name: &str, number: u64) -> Result<String, ApiE
 fn address_of_pod(api: &Api, namespace: &str, address: &Value) -> Option<IpAddr> {
     let of = |name: &str| address["targetRef"][name].as_str().unwrap_or_default();
     let ip = address["ip"].as_str()?;
-    let pod = api.cache.get(core("pods").ok()?, namespace, of("name"))?.value();
+    let pod = api.cache.object(core("pods").ok()?, namespace, of("name"))?.value();
     let is_of_pod = of("namespace") == namespace && addresses_of(&pod).any(|known| known == ip);
     if is_of_pod { allowed(ip) } else { None }
 }

@@ -47,7 +47,7 @@ impl Upstream {
 
 /// None while the pod has no node.
 pub async fn log(api: &Api, target: &Target, query: &Query) -> Result<Option<Upstream>, ApiError> {
-    let pod = api.read(target).await?.value();
+    let pod = api.read_object(target).await?.value();
     log_below(api, target, &pod, &format!("/containerLogs/{}/{}", target.namespace, target.name), query)
 }
 
@@ -71,7 +71,7 @@ pub(super) fn log_below(
 
 /// exec and attach; the kubelet's words for the streams differ from ours.
 pub async fn exec(api: &Api, target: &Target, wish: &Value, verb: &str) -> Result<Upstream, ApiError> {
-    let pod = api.read(target).await?.value();
+    let pod = api.read_object(target).await?.value();
     let container = container_of(target, &pod, text(wish, "/container"))?;
     let node = node_of(&pod).ok_or_else(|| no_host(target))?;
     let mut options = Vec::new();
@@ -87,7 +87,7 @@ pub async fn exec(api: &Api, target: &Target, wish: &Value, verb: &str) -> Resul
 }
 
 pub async fn port_forward(api: &Api, target: &Target, wish: &Value) -> Result<Upstream, ApiError> {
-    let pod = api.read(target).await?.value();
+    let pod = api.read_object(target).await?.value();
     let node = node_of(&pod).ok_or_else(|| no_host(target))?;
     let ports = items(wish, "/ports").iter().map(|port| format!("port={port}")).collect();
     kubelet(api, node, with_query(format!("/portForward/{}/{}", target.namespace, target.name), ports))

@@ -88,7 +88,7 @@ impl Objects {
         let help = "API services that are marked as unavailable";
         let name = "aggregator_unavailable_apiservice";
         let mut metric = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
-        for service in self.0.list(kind, "") {
+        for service in self.0.objects(kind, "") {
             let value = service.value();
             let is_unavailable = items(&value, "/status/conditions")
                 .iter()

@@ -13,7 +13,7 @@ use super::checks;
 use super::pod::Pod;
 use super::policy::LevelVersion;
 use crate::admission::AdmissionContext;
-use crate::cache::CachedObject;
+use crate::cache::ApiObject;
 use crate::limits;
 
 /// Pods checked before other tasks get their turn.
@@ -60,7 +60,7 @@ pub(super) async fn warn(ctx: &AdmissionContext<'_>, enforce: LevelVersion) {
     lines.iter().for_each(|line| ctx.warnings.add(line));
 }
 
-async fn parsed(pods: Vec<Arc<CachedObject>>) -> Vec<(String, Value)> {
+async fn parsed(pods: Vec<Arc<ApiObject>>) -> Vec<(String, Value)> {
     let mut parsed = Vec::with_capacity(pods.len());
     for batch in pods.chunks(BATCH) {
         parsed.extend(batch.iter().map(|pod| (pod.name.to_string(), pod.value())));

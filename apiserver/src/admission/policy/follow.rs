@@ -144,6 +144,6 @@ impl Params for Cluster<'_> {
     fn list(&self, api_version: &str, kind: &str, namespace: &str) -> Result<Vec<Value>, String> {
         let Some(kind) = self.kind(api_version, kind) else { return Ok(Vec::new()) };
         self.reader.complete(kind).map_err(|error| error.to_string())?;
-        Ok(self.reader.list(kind, namespace).iter().map(|object| object.value()).collect())
+        Ok(self.reader.objects(kind, namespace).iter().map(|object| object.value()).collect())
     }
 }

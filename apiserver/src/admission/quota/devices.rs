@@ -38,7 +38,7 @@ impl Shared {
             return Ok(Shared::default());
         }
         let pods = kind("", "pods")?;
-        let pod = |name: &str| cluster.reader.get(pods, cluster.namespace, name).map(|pod| pod.value());
+        let pod = |name: &str| cluster.reader.object(pods, cluster.namespace, name).map(|pod| pod.value());
         let mut claims = all(cluster, "resourceclaims", cluster.namespace)?;
         claims.retain(|claim| !is_claim || claim["metadata"]["name"] != write.name);
         let mut others = extended.used_by(&claims, pod, cluster.now);
@@ -56,7 +56,7 @@ impl Shared {
 fn all(cluster: &Cluster<'_>, plural: &str, namespace: &str) -> Result<Vec<Value>, ApiError> {
     let kind = kind(RESOURCE_CLAIMS.group, plural)?;
     cluster.reader.complete(kind)?;
-    Ok(cluster.reader.list(kind, namespace).iter().map(|object| object.value()).collect())
+    Ok(cluster.reader.objects(kind, namespace).iter().map(|object| object.value()).collect())
 }
 
 fn kind(group: &str, plural: &str) -> Result<&'static Kind, ApiError> {

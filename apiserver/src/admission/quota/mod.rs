@@ -162,7 +162,7 @@ impl Quotas {
     fn has_quotas(&self, namespace: &str) -> bool {
         let kind = kinds::lookup_resource("", "resourcequotas");
         kind.is_some_and(|kind| {
-            !self.cache.list(kind, namespace).is_empty() || self.cache.complete(kind).is_err()
+            !self.cache.objects(kind, namespace).is_empty() || self.cache.complete(kind).is_err()
         })
     }
 

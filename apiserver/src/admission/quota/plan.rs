@@ -19,7 +19,7 @@ use smol_str::SmolStr;
 
 use super::Write;
 use super::devices::Shared;
-use crate::cache::{CachedObject, Reader};
+use crate::cache::{ApiObject, Reader};
 
 /// A quota as it must be written with the object.
 #[derive(Debug)]
@@ -40,7 +40,7 @@ pub(super) struct Memory {
 const SLACK: usize = 1024;
 
 impl Memory {
-    fn measured(&mut self, kind: &Kind, object: &CachedObject, now: Timestamp) -> Arc<Measured> {
+    fn measured(&mut self, kind: &Kind, object: &ApiObject, now: Timestamp) -> Arc<Measured> {
         if let Some((revision, known)) = self.known.get(&object.uid)
             && *revision == object.revision
         {
@@ -64,7 +64,7 @@ impl Memory {
         quota: &Value,
     ) -> Result<Amounts, ApiError> {
         cluster.reader.complete(kind)?;
-        let objects = cluster.reader.list(kind, cluster.namespace);
+        let objects = cluster.reader.objects(kind, cluster.namespace);
         if self.known.len() > 2 * objects.len() + SLACK {
             self.known.clear();
         }
@@ -87,16 +87,16 @@ pub(super) struct Cluster<'a> {
 }
 
 /// The quotas of the namespace; an error if one of them cannot be read.
-pub(super) fn quotas(cluster: &Cluster<'_>) -> Result<Vec<Arc<CachedObject>>, ApiError> {
+pub(super) fn quotas(cluster: &Cluster<'_>) -> Result<Vec<Arc<ApiObject>>, ApiError> {
     let Some(kind) = kinds::lookup_resource("", "resourcequotas") else { return Ok(Vec::new()) };
     cluster.reader.complete(kind)?;
-    Ok(cluster.reader.list(kind, cluster.namespace))
+    Ok(cluster.reader.objects(kind, cluster.namespace))
 }
 
 /// `quotas` are as old as `cluster` or older.
 pub(super) fn plan(
     cluster: &Cluster<'_>,
-    quotas: &[Arc<CachedObject>],
+    quotas: &[Arc<ApiObject>],
     memory: &mut Memory,
     write: &Write<'_>,
 ) -> Result<Vec<Renewed>, ApiError> {

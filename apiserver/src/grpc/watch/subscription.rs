@@ -249,8 +249,8 @@ impl Subscription {
     fn event(&self, kind: &Kind, given: &Given) -> Option<pb::WatchEvent> {
         let object = given.object()?;
         let json = match self.form {
-            Form::Whole => render::object_json(kind, &object),
-            Form::Metadata => render::metadata_json(META_V1, &object),
+            Form::Whole => render::json_of(kind, &object),
+            Form::Metadata => render::metadata_of(META_V1, &object),
             Form::PodAddresses => pod_addresses::json(&object),
         };
         let r#type = match given.kind() {
