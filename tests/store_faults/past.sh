@@ -68,14 +68,19 @@ places_of_the_secret() {
   balsactl snapshot save later.db --with-archive &>/dev/null
   grep -rl --include='*.sst' --include='*.db' Xq7Zw2Kv later.db data || echo nowhere
 }
-balsactl put /app/secret/a Xq7Zw2Kv
+# Random bytes keep the compression from hiding the word.
+{ echo Xq7Zw2Kv; head -c 100000 /dev/urandom; } | balsactl put /app/secret/a
 balsactl del /app/secret/a
 [[ $(balsactl put /app/later x -w json) =~ \"revision\":([0-9]+) ]]
 balsactl compaction --physical "${BASH_REMATCH[1]}"
 says 'later.db.*sst' places_of_the_secret
 balsactl archive exclude /app/secret/ --drop-history
 eventually 0 '^nowhere$' places_of_the_secret
-says 'created /app/later' balsactl archive changes /app/
+says '"/app/secret/" are not archived.*created /app/later' balsactl archive changes /app/
+balsactl archive keep /app/secret/
+says '"/app/secret/a" are archived only after revision 12' balsactl archive changes /app/secret/a --since 4
+omits 'archived only' balsactl archive changes /app/ --since 12
+misused 'in the future' balsactl archive changes --since 99
 says 'members agree' balsactl verify
 
 says 'holds 0 B' balsactl archive trim now

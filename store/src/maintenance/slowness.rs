@@ -43,7 +43,7 @@ pub async fn warn(context: MemberContext, shutdown: CancellationToken) {
         warned.retain(|(_, at)| at.elapsed() < SLOW_WARNING_INTERVAL);
         for slow in find(&context) {
             if !warned.iter().any(|(peer, _)| *peer == slow.peer) {
-                tracing::warn!("this member is slow: {slow}");
+                tracing::warn!("a link or disk of this member is slow: {slow}");
                 warned.push((slow.peer, Instant::now()));
             }
         }

@@ -1,6 +1,6 @@
 //! `archive changes` lists who changed which key, and when.
 
-use balsa_wire::archive::{Change, ChangesRequest};
+use balsa_wire::archive::{Change, ChangesRequest, Keep, Policy, Rule, StatusRequest};
 use base64::prelude::{BASE64_STANDARD, Engine};
 
 use crate::failure::Failure;
@@ -29,21 +29,22 @@ pub async fn run(flags: &Flags, mut past: Past<'_>, args: Args) -> Result<(), Fa
         Some(Moment::Time(time)) => request.since_unix_ms = time.as_millisecond(),
         None => {}
     }
+    let status = past::ask(flags, past.client.status(StatusRequest::default())).await?;
+    if request.after_revision > status.revision
+        || request.since_unix_ms > jiff::Timestamp::now().as_millisecond()
+    {
+        return Err(Failure::bad_args(format!(
+            "--since is in the future: the newest revision is {}",
+            status.revision
+        )));
+    }
+    for gap in gaps(&status.policy.unwrap_or_default(), &request) {
+        eprintln!("{gap}");
+    }
     let limit = if args.limit == 0 { usize::MAX } else { args.limit };
     let mut listed = 0;
     loop {
         let page = past::ask(flags, past.client.changes(request.clone())).await?;
-        let begins = page.since.unwrap_or_default();
-        let is_cut = args.since.is_some()
-            && request.after_revision < begins.revision
-            && request.since_unix_ms < begins.unix_ms;
-        if is_cut && request.from.is_none() {
-            eprintln!(
-                "the archive begins after revision {}, at {}",
-                begins.revision,
-                past::time_text(begins.unix_ms)
-            );
-        }
         for change in page
             .changes
             .iter()
@@ -62,6 +63,32 @@ pub async fn run(flags: &Flags, mut past: Past<'_>, args: Args) -> Result<(), Fa
         eprintln!("the archive has no such changes; `balsactl archive status` shows what it keeps");
     }
     Ok(())
+}
+
+/// Says which of the requested changes the archive cannot list.
+fn gaps(policy: &Policy, request: &ChangesRequest) -> Vec<String> {
+    let prefix = &request.key_part;
+    let horizon = policy.horizon.unwrap_or_default();
+    let start = |since: balsa_wire::archive::Moment| {
+        let is_late = request.after_revision < since.revision && request.since_unix_ms < since.unix_ms;
+        is_late.then(|| format!("after revision {}, at {}", since.revision, past::time_text(since.unix_ms)))
+    };
+    let own = Rule { prefix: prefix.clone(), ..super::rule_for(policy, prefix) };
+    let longer = policy.rules.iter().filter(|rule| rule.prefix.starts_with(prefix) && rule.prefix != prefix);
+    let of_rules = std::iter::once(&own).chain(longer).filter_map(|rule| {
+        let name = past::one_line(&rule.prefix);
+        if rule.keep() == Keep::Nothing {
+            return Some(format!(
+                "keys with the prefix \"{name}\" are not archived, unless a longer prefix is kept"
+            ));
+        }
+        let start = start(rule.since.filter(|since| since.revision > horizon.revision)?)?;
+        Some(format!("keys with the prefix \"{name}\" are archived only {start}"))
+    });
+    let has_since = request.after_revision > 0 || request.since_unix_ms > 0;
+    // Revision 1 is the empty store.
+    let of_all = start(horizon).filter(|_| has_since || horizon.revision > 1);
+    of_all.map(|start| format!("the archive begins {start}")).into_iter().chain(of_rules).collect()
 }
 
 fn line(change: &Change, format: Format) -> String {

@@ -9,7 +9,9 @@ use balsa_base::flags::duration;
 use balsa_machinery::quantity::Quantity;
 use balsa_store::protocol::TrimArchiveRequest;
 use balsa_store::protocol::admin_client::AdminClient;
-use balsa_wire::archive::{ConfigureRequest, ForgetRequest, Keep, Rule, StatusRequest, StatusResponse};
+use balsa_wire::archive::{
+    ConfigureRequest, ForgetRequest, Keep, Policy, Rule, StatusRequest, StatusResponse,
+};
 
 use super::failure::{BAD_FEATURE, Failure};
 use super::flags::{Flags, Format};
@@ -109,8 +111,7 @@ async fn set_rule(
 ) -> Result<StatusResponse, Failure> {
     let prefix = raw_word::bytes(&args.prefix);
     let policy = ask(flags, past.client.status(StatusRequest::default())).await?.policy.unwrap_or_default();
-    let kept =
-        policy.rules.iter().rfind(|rule| prefix.starts_with(&rule.prefix)).map_or(Keep::Nothing, Rule::keep);
+    let kept = rule_for(&policy, &prefix).keep();
     if kept != Keep::Nothing && kept != keep && !args.drop_history {
         let kept = status::kept(kept);
         return Err(Failure::bad_args(format!(
@@ -119,6 +120,12 @@ async fn set_rule(
     }
     let rules = vec![Rule { prefix: prefix.into(), keep: keep.into(), since: None }];
     ask(flags, past.client.configure(ConfigureRequest { rules, ..ConfigureRequest::default() })).await
+}
+
+/// Rules are sorted, so the last match is the longest.
+fn rule_for(policy: &Policy, prefix: &[u8]) -> Rule {
+    let rule = policy.rules.iter().rfind(|rule| prefix.starts_with(&rule.prefix));
+    rule.cloned().unwrap_or(Rule { keep: Keep::Nothing.into(), ..Rule::default() })
 }
 
 async fn forget(flags: &Flags, mut past: Past<'_>, name: &str) -> Result<(), Failure> {
