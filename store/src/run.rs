@@ -109,7 +109,7 @@ async fn run_once(
     let config = &settings.config;
     let connector = connector(config)?;
     let ids = identify(settings, &connector).await?;
-    forced::refuse_repetition(config, &connector).await?;
+    forced::check(settings, &connector).await?;
     let raft_thread = RaftThread::start().map_err(StartError::RaftThread)?;
     let mut ports = Ports::bind(config).await?;
     let member = Member::launch(settings, ids, Ground::machine(config)?, &raft_thread).await?;

@@ -114,33 +114,68 @@ fn a_majority_with_another_token_is_refused_also_when_the_member_that_knew_is_go
     Ok(())
 }
 
-#[test]
-fn only_members_that_were_restored_with_the_same_data_form_a_cluster() -> Result<()> {
-    let members = &mut Members::new(3)?;
-    let snapshots = tempfile::tempdir()?;
-    let balsactl = |line: String| {
-        process::run(
-            Command::new(env!("CARGO_BIN_EXE_balsactl")).args(line.split(' ')).current_dir(&snapshots),
-        )
-    };
-    members.start_all(None)?;
-    balsactl(format!("--endpoints={} snapshot save 2", members.endpoint(2)))?;
-    load::put(&members.endpoint(0), KEY, "newer")?;
-    for member in 0..2 {
-        // The read waits until the member has the write.
-        load::get(&members.endpoint(member), KEY)?;
-        balsactl(format!("--endpoints={} snapshot save {member}", members.endpoint(member)))?;
-    }
+fn balsactl(line: &str) -> Result<()> {
+    process::run(Command::new(env!("CARGO_BIN_EXE_balsactl")).args(line.split(' ')))
+}
+
+fn save(members: &Members, member: usize) -> Result<()> {
+    // The read waits until the member has all writes.
+    load::get(&members.endpoint(member), KEY)?;
+    balsactl(&format!(
+        "--endpoints={} snapshot save {}.db",
+        members.endpoint(member),
+        members.data_dir(member).display()
+    ))
+}
+
+/// Empties all members, and restores each of `restored` from the file that it has saved.
+fn restore(members: &mut Members, restored: &[usize]) -> Result<()> {
     let initial = [0, 1, 2].map(|member| format!("m{member}={}", members.peer_url(member))).join(",");
     for member in 0..3 {
         members.kill(member)?;
         fs::remove_dir_all(members.data_dir(member))?;
-        balsactl(format!(
-            "snapshot restore {member} --name=m{member} --initial-cluster={initial} --initial-advertise-peer-urls={} --data-dir={}",
-            members.peer_url(member),
-            members.data_dir(member).display()
-        ))?;
     }
+    restored.iter().try_for_each(|&member| {
+        balsactl(&format!(
+            "snapshot restore {0}.db --data-dir={0} --name=m{member} --initial-cluster={initial} --initial-advertise-peer-urls={1}",
+            members.data_dir(member).display(),
+            members.peer_url(member)
+        ))
+    })
+}
+
+#[test]
+fn empty_members_wait_for_a_restored_one_or_stop_when_it_appears() -> Result<()> {
+    let members = &mut Members::new(3)?;
+    members.start_all(None)?;
+    load::put(&members.endpoint(2), KEY, "saved")?;
+    save(members, 2)?;
+
+    restore(members, &[2])?;
+    members.spawn(2, None)?;
+    let address = members.peer_url(2).replace("http://", "");
+    eventually("it listens", PATIENCE, || Ok(std::net::TcpStream::connect(&address)?))?;
+    (0..2).try_for_each(|member| members.spawn(member, None))?;
+    for member in 0..3 {
+        members.wait_until_serving(member)?;
+        ensure!(load::get(&members.endpoint(member), KEY)?.as_deref() == Some("saved"));
+    }
+
+    restore(members, &[2])?;
+    (0..2).try_for_each(|member| members.spawn(member, None))?;
+    (0..2).try_for_each(|member| members.wait_until_serving(member))?;
+    members.spawn(2, None)?;
+    (0..2).try_for_each(|member| expect_exit(members, member, "restore the same file here"))
+}
+
+#[test]
+fn only_members_that_were_restored_with_the_same_data_form_a_cluster() -> Result<()> {
+    let members = &mut Members::new(3)?;
+    members.start_all(None)?;
+    save(members, 2)?;
+    load::put(&members.endpoint(0), KEY, "newer")?;
+    (0..2).try_for_each(|member| save(members, member))?;
+    restore(members, &[0, 1, 2])?;
 
     (0..3).try_for_each(|member| members.spawn(member, None))?;
 

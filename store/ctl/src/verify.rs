@@ -1,5 +1,7 @@
 //! `verify` checks that the members agree on hashes, revisions and Raft positions.
 
+use std::collections::BTreeSet;
+
 mod scrub;
 
 use balsa_wire::etcd::etcdserverpb as pb;
@@ -41,6 +43,9 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
     for (endpoint, answer) in each(&endpoints, |endpoint| status_of(flags, endpoint)).await {
         match answer {
             Ok(status) => members.push(Member { endpoint, status, hash: None }),
+            Err(failure) if is_learner(&failure) => {
+                eprintln!("{endpoint} is a learner, so only the scrub compares it")
+            }
             Err(failure) => findings.push(format!("{endpoint} {NO_ANSWER}: {}", failure.text)),
         }
     }
@@ -90,6 +95,7 @@ async fn hash(flags: &Flags, members: &mut [Member], findings: &mut Vec<String>)
         for (member, (endpoint, answer)) in members.iter_mut().zip(answers) {
             match answer {
                 Ok(hash) => member.hash = Some(hash),
+                Err(failure) if is_learner(&failure) => {}
                 Err(failure) => {
                     failed.push(format!("{endpoint} gives no hash at revision {revision}: {}", failure.text))
                 }
@@ -112,6 +118,10 @@ async fn hash(flags: &Flags, members: &mut [Member], findings: &mut Vec<String>)
             }
         }
     }
+}
+
+fn is_learner(failure: &Failure) -> bool {
+    failure.text.ends_with(&balsa_store::Error::NotSupportedForLearner.to_string())
 }
 
 fn revision(status: &pb::StatusResponse) -> i64 {
@@ -138,8 +148,9 @@ fn judge(members: &[Member]) -> Vec<String> {
     });
     same("leaders", &|member| format!("{:x}", member.status.leader));
     same("raft terms", &|member| member.status.raft_term.to_string());
-    if members.iter().all(|member| member.hash.is_some()) {
-        same("hashes at one revision", &|member| member.hash.map_or(0, |hash| hash.hash).to_string());
+    let hashes = BTreeSet::from_iter(members.iter().filter_map(|member| Some(member.hash?.hash.to_string())));
+    if hashes.len() > 1 {
+        findings.push(format!("hashes at one revision: {}", Vec::from_iter(hashes).join(" and ")));
     }
     let newest = members.iter().map(|member| member.status.raft_applied_index).max().unwrap_or(0);
     for Member { endpoint, status, .. } in members {

@@ -55,7 +55,7 @@ const FROM_URL_KEY: &str = "balsa-from-url";
 /// Absent below cluster version 3.
 const LINEAGE_KEY: &str = "balsa-lineage";
 /// A restored member sends this until it has a lineage.
-const RESTORE_KEY: &str = "balsa-restore";
+pub(super) const RESTORE_KEY: &str = "balsa-restore";
 
 /// The error that a removed member gets; etcd's text.
 pub const REMOVED: &str = "the member has been permanently removed from the cluster";

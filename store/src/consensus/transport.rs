@@ -142,6 +142,9 @@ impl Link {
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let claim = Claim::of_answer(self.target, answer.metadata());
         self.peers.guard().admit(claim).await.map_err(|status| rpc_error(&status))?;
+        if !self.peers.guard().may_lead(&self.peers.table()) {
+            return Err(rpc_error(&tonic::Status::unavailable("this member waits for restored data")));
+        }
         wire::vote_response_from(answer.into_inner()).map_err(network_error)
     }
 

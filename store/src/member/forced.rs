@@ -1,4 +1,4 @@
-//! Notices a `--force-new-cluster` that was left in a unit file, and would remove the members that were added since.
+//! Refuses a `--force-new-cluster` that would remove a running majority, or that was left in a unit file.
 //!
 //! The file `member/peers/forced` exists while the last start had that flag.
 
@@ -10,16 +10,29 @@ use std::io;
 use futures::future::join_all;
 
 use super::StartError;
-use crate::config::Config;
+use crate::config::{Config, Settings};
 use crate::consensus;
-use crate::membership::peer_page;
+use crate::membership::{join, peer_page};
 use crate::net::connect::Connector;
 use crate::repair::known_peers;
 
 const FILE: &str = "member/peers/forced";
 
-pub(crate) async fn refuse_repetition(config: &Config, connector: &Connector) -> Result<(), StartError> {
-    if !config.force_new_cluster || !config.data_dir.join(FILE).exists() {
+pub(crate) async fn check(settings: &Settings, connector: &Connector) -> Result<(), StartError> {
+    let config = &settings.config;
+    if !config.force_new_cluster {
+        return Ok(());
+    }
+    refuse_repetition(config, connector).await?;
+    if join::others_have_majority(config, &known_peers::all(settings), connector).await {
+        let text = "--force-new-cluster would remove a majority that is running, and may have newer data: remove that flag, or stop the other members first";
+        return Err(consensus::start::StartError::Raft(text.to_owned()).into());
+    }
+    Ok(())
+}
+
+async fn refuse_repetition(config: &Config, connector: &Connector) -> Result<(), StartError> {
+    if !config.data_dir.join(FILE).exists() {
         return Ok(());
     }
     let peers = known_peers::saved(&config.data_dir);

@@ -270,7 +270,8 @@ fn json_bytes(max_request_bytes: usize) -> usize {
 fn say_removed() {
     tracing::warn!(
         "the member has been permanently removed from the cluster; its data directory must be moved aside before the \
-         machine can join again, with `balsactl member add` and --initial-cluster-state=existing"
+         machine can join again, with `balsactl member add` and --initial-cluster-state=existing. If a forced new cluster \
+         removed it, keep that directory: it may have newer writes"
     );
 }
 

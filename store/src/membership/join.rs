@@ -131,6 +131,22 @@ pub(crate) async fn known_ids(config: &Config, peers: &[Url], connector: &Connec
     answers.iter().flatten().filter_map(ids).collect()
 }
 
+/// Whether the voters that know this member's name and URL, and answer, are a majority without it.
+pub(crate) async fn others_have_majority(config: &Config, peers: &[Url], connector: &Connector) -> bool {
+    let answers = futures::future::join_all(peers.iter().map(|url| ask(url, connector))).await;
+    let answering: Vec<_> = peers
+        .iter()
+        .zip(&answers)
+        .filter(|(_, answer)| answer.is_ok())
+        .map(|(url, _)| url.to_string())
+        .collect();
+    answers.iter().flatten().filter(|running| served_as(config, running).is_some()).any(|running| {
+        let voters = || running.members.iter().filter(|member| !member.is_learner);
+        2 * voters().filter(|voter| voter.peer_urls.iter().any(|url| answering.contains(url))).count()
+            > voters().count()
+    })
+}
+
 /// Returns one of the `known` ids, unless any peer confirms `own`. A peer that lags may still list this member's predecessor.
 pub(crate) fn other_ids(known: &[(u64, u64)], own: (u64, u64)) -> Option<(u64, u64)> {
     known.first().copied().filter(|_| !known.contains(&own))

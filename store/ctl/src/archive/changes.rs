@@ -77,6 +77,9 @@ fn gaps(policy: &Policy, request: &ChangesRequest) -> Vec<String> {
     let longer = policy.rules.iter().filter(|rule| rule.prefix.starts_with(prefix) && rule.prefix != prefix);
     let of_rules = std::iter::once(&own).chain(longer).filter_map(|rule| {
         let name = past::one_line(&rule.prefix);
+        if rule.keep() == Keep::Nothing && name.is_empty() {
+            return Some("only the prefixes in `balsactl archive status` are archived".to_owned());
+        }
         if rule.keep() == Keep::Nothing {
             return Some(format!(
                 "keys with the prefix \"{name}\" are not archived, unless a longer prefix is kept"

@@ -20,6 +20,7 @@ use tower::{Service, ServiceExt};
 
 use super::guard::{Claim, Guard};
 use super::mark::{self, Marks};
+use crate::consensus::peers::RESTORE_KEY;
 use crate::consensus::{MemberNode, Routes, peer_traffic};
 use crate::error::Error;
 use crate::limits::{MARK_EXCHANGE_INTERVAL, PEER_PAGE_TIMEOUT};
@@ -138,6 +139,9 @@ impl Exchange {
         let text = headers.get(MARKS_KEY).and_then(|marks| marks.to_str().ok()).unwrap_or_default();
         let mut marks: Marks = text.split(',').filter_map(mark::parse_named).collect();
         self.guard().check(Claim { from, mark: marks.remove(&self.own_id) }).await?;
+        if headers.contains_key(RESTORE_KEY) {
+            self.guard().yield_to_restored(from, &self.routes.peers.table()).await?;
+        }
         for (member, mark) in marks {
             self.guard().merge(member, mark);
         }
@@ -155,6 +159,10 @@ impl Exchange {
         let marks: Vec<String> =
             self.report().iter().map(|(member, mark)| mark::named(*member, mark)).collect();
         headers.insert(MARKS_KEY, HeaderValue::try_from(marks.join(",")).expect("marks are ASCII"));
+        // An answer has no stamp, and a starting member needs this before its first election.
+        if let Some(hash) = self.routes.peers.table().unconfirmed_restore() {
+            headers.insert(RESTORE_KEY, hash.into());
+        }
     }
 
     async fn answer(self, headers: HeaderMap) -> Response<Body> {

@@ -3,6 +3,7 @@
 //! In: acknowledgements, granted votes, and the marks that other members send. Out: a mark in each of raft's calls, and the
 //! cause of a quarantine. Once there is a cause, every call is refused.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use openraft::async_runtime::watch::WatchReceiver;
@@ -41,6 +42,8 @@ struct Inner {
     /// Cancelled once every other member has been asked for its marks.
     asked: CancellationToken,
     strangers: Strangers,
+    /// This member began empty, and another founder has restored data.
+    awaits_restored_data: AtomicBool,
     cause: OnceLock<Cause>,
     /// Cancelled once `cause` is set.
     quarantined: CancellationToken,
@@ -180,6 +183,40 @@ impl Guard {
             Relation::Survivor | Relation::Stranger => self.inner.strangers.note(from, table),
         }
         Err(Error::ClusterIdMismatch)
+    }
+
+    /// Keeps empty founders from outvoting member `from`, which was restored from a snapshot.
+    pub(super) async fn yield_to_restored(&self, from: u64, table: &MemberTable) -> Result<(), Error> {
+        let has_published =
+            table.get(from).is_some_and(|member| !member.client_urls.is_empty()) || table.is_witness(from);
+        // Such a member has replaced its data with a snapshot, and the marks decide.
+        if has_published || self.stored_by(from) > 0 {
+            return Ok(());
+        }
+        let looked = self.raft()?.with_raft_state(|state| {
+            // Only the founders' own first entry has the term 0.
+            let began_empty =
+                state.membership_state.effective().log_id().is_some_and(|id| id.leader_id.term == 0);
+            (began_empty, state.local_committed().is_some())
+        });
+        let (began_empty, has_formed) = looked.await.map_err(|_| Error::Stopped)?;
+        if began_empty && has_formed {
+            let text = format!(
+                "its cluster began empty, but member {from:x} was restored from a snapshot; to use that data, move this directory \
+                 away and restore the same file here"
+            );
+            self.quarantine(Cause { text, is_replaceable: false });
+        } else if began_empty && !self.inner.awaits_restored_data.swap(true, Ordering::Relaxed) {
+            tracing::warn!(
+                "this member is empty, and waits for the data of member {from:x}, which was restored from a snapshot"
+            );
+        }
+        self.refuse_if_quarantined()
+    }
+
+    /// The restored data fills the table.
+    pub(crate) fn may_lead(&self, table: &MemberTable) -> bool {
+        !self.inner.awaits_restored_data.load(Ordering::Relaxed) || !table.is_empty()
     }
 
     /// Returns how many entries `member` is known to have stored.

@@ -352,13 +352,17 @@ fn a_snapshot_may_be_restored_under_the_same_ids() {
 }
 
 #[test]
-fn a_new_cluster_may_be_forced_from_an_older_disk_while_the_former_members_run() {
+fn a_new_cluster_may_be_forced_from_an_older_disk_once_the_former_members_lack_a_majority() {
     let mut cluster = start(|_| {});
     write(&cluster, "undone/");
     wait_for_mark(&cluster, LEADER, DAMAGED);
     cluster.kill(DAMAGED);
     roll_back(&cluster, DAMAGED);
-    cluster.restart_with(DAMAGED, |config| config.force_new_cluster = true).unwrap();
+    let refusal = cluster.restart_with(DAMAGED, |config| config.force_new_cluster = true).unwrap_err();
+    assert!(refusal.contains("would remove a majority"), "{refusal}");
+    assert_eq!(count(&cluster, LEADER, "undone/"), WRITES);
+    cluster.kill(THIRD);
+    cluster.restart(DAMAGED);
     // The forced member tells the former leader that it was removed, which proves that they have talked.
     cluster.ended(LEADER).unwrap();
     assert_eq!(count(&cluster, DAMAGED, "undone/"), 0);
