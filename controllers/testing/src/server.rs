@@ -240,12 +240,12 @@ impl Transport for Server {
                 state.run_pod(&id.1, body["target"]["name"].as_str().unwrap_or_default());
                 return Ok(json!({ "kind": "Status", "apiVersion": "v1", "status": "Success" }));
             }
-            let id = super::cluster::id_of(&body);
+            let id = crate::fake::id_of(&body);
             if state.cluster.get(&id.0, &id.1).is_some() {
                 return Err(conflict("AlreadyExists", format!("{} \"{}\" already exists", id.0, id.1.name)));
             }
             let object = state.cluster.create(body);
-            state.created.push(super::cluster::id_of(&object));
+            state.created.push(crate::fake::id_of(&object));
             Ok(object)
         })
     }
