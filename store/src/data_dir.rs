@@ -29,6 +29,9 @@ pub enum ForeignData {
     Unreadable { path: PathBuf, source: io::Error },
 }
 
+/// A restore builds the folder `member` under this name.
+pub(crate) const UNFINISHED_RESTORE: &str = "restoring";
+
 /// Whether a file of this name is one of ours.
 type IsOwn = fn(&str) -> bool;
 
@@ -58,6 +61,16 @@ pub fn check(data_dir: &Path) -> Result<(), ForeignData> {
         if let Some(path) = foreign {
             return Err(ForeignData::Unknown { path });
         }
+    }
+    Ok(())
+}
+
+/// Without this, a member would found an empty cluster in place of the restored one.
+pub(crate) fn refuse_unfinished_restore(data_dir: &Path) -> io::Result<()> {
+    if data_dir.join(UNFINISHED_RESTORE).is_dir() && !data_dir.join("member/wal").try_exists()? {
+        return Err(io::Error::other(format!(
+            "a restore into it has not finished: repeat that, or delete the folder `{UNFINISHED_RESTORE}` to start without its data"
+        )));
     }
     Ok(())
 }

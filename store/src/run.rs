@@ -54,6 +54,7 @@ async fn run_and_repair(
 ) -> Result<(), StartError> {
     let config = &settings.config;
     repair::directory::finish(&config.data_dir)
+        .and_then(|()| data_dir::refuse_unfinished_restore(&config.data_dir))
         .map_err(|source| StartError::DataDir { path: config.data_dir.clone(), source })?;
     data_dir::check(&config.data_dir)?;
     if config.serving.wants_profiles {

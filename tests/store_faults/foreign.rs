@@ -60,7 +60,7 @@ fn a_directory_of_a_cluster_with_equal_flags_is_refused_and_the_majority_goes_on
     (0..2).try_for_each(|member| spawn_on(members, member, "own"))?;
     for name in ["earlier", "later"] {
         spawn_on(members, 2, name)?;
-        expect_exit(members, 2, "most members have the data of another cluster")?;
+        expect_exit(members, 2, "most members have data of another origin")?;
         fs::remove_dir_all(members.data_dir(2))?;
     }
 
@@ -179,9 +179,51 @@ fn only_members_that_were_restored_with_the_same_data_form_a_cluster() -> Result
 
     (0..3).try_for_each(|member| members.spawn(member, None))?;
 
-    expect_exit(members, 2, "most members have data that was restored from another snapshot")?;
+    expect_exit(members, 2, "most members have data of another origin")?;
     ensure!(!members.process(2).log().contains(SERVING));
     members.wait_until_serving(0)?;
     ensure!(load::get(&members.endpoint(0), KEY)?.as_deref() == Some("newer"));
+    Ok(())
+}
+
+#[test]
+fn a_former_member_does_not_stop_a_restored_majority_with_its_ids() -> Result<()> {
+    let members = &mut Members::new(3)?;
+    members.start_all(None)?;
+    load::put(&members.endpoint(0), KEY, "saved")?;
+    (0..2).try_for_each(|member| save(members, member))?;
+    load::put(&members.endpoint(2), KEY, "undone")?;
+    members.process(2).stop()?;
+    fs::rename(members.data_dir(2), members.data_dir(2).with_extension("former"))?;
+    fs::create_dir(members.data_dir(2))?;
+    restore(members, &[0, 1])?;
+
+    spawn_on(members, 2, "former")?;
+    (0..2).try_for_each(|member| members.spawn(member, None))?;
+
+    expect_exit(members, 2, "most members have data of another origin")?;
+    members.wait_until_serving(0)?;
+    ensure!(load::get(&members.endpoint(0), KEY)?.as_deref() == Some("saved"));
+    Ok(())
+}
+
+#[test]
+fn a_failed_restore_stops_the_member_and_can_be_repeated() -> Result<()> {
+    let members = &mut Members::new(1)?;
+    members.start_all(None)?;
+    load::put(&members.endpoint(0), KEY, "saved")?;
+    save(members, 0)?;
+    members.kill(0)?;
+    fs::remove_dir_all(members.data_dir(0))?;
+    fs::create_dir_all(members.data_dir(0).join("lost+found"))?;
+    let line = format!("snapshot restore {0}.db --data-dir={0}", members.data_dir(0).display());
+    ensure!(balsactl(&format!("{line} --mark-compacted --bump-revision={}", i64::MAX)).is_err());
+
+    members.spawn(0, None)?;
+    expect_exit(members, 0, "a restore into it has not finished")?;
+
+    balsactl(&line)?;
+    members.start(0, None)?;
+    ensure!(load::get(&members.endpoint(0), KEY)?.as_deref() == Some("saved"));
     Ok(())
 }

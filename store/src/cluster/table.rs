@@ -33,9 +33,9 @@ impl MemberTable {
         self.level
     }
 
-    /// Returns the hash of a restore until all members have taken part, which the lineage proves.
-    pub(crate) fn unconfirmed_restore(&self) -> Option<u32> {
-        self.restore_hash.filter(|_| self.lineage.is_none())
+    /// Whether the member has run in this cluster.
+    pub(crate) fn has_published(&self, id: u64) -> bool {
+        self.get(id).is_some_and(|member| !member.client_urls.is_empty()) || self.is_witness(id)
     }
 
     /// Never goes back.

@@ -147,15 +147,14 @@ pub trait Consensus: Send + Sync + 'static {
     #[doc(hidden)]
     fn note_misdirected(&self, _from: u64, _target: u64) {}
 
-    /// Fails if `lineage`, from the stamp of member `from`, is not that of this member's cluster.
+    /// Fails if the stamp of member `from` shows that its data has another origin than this member's.
     #[doc(hidden)]
-    fn check_lineage(&self, _from: u64, _lineage: &str) -> Result<(), Error> {
-        Ok(())
-    }
-
-    /// Fails if member `from` was restored with other data than this member.
-    #[doc(hidden)]
-    fn check_restore(&self, _from: u64, _hash: u64) -> Result<(), Error> {
+    fn check_origin(
+        &self,
+        _from: u64,
+        _lineage: Option<&str>,
+        _restore_hash: Option<u32>,
+    ) -> Result<(), Error> {
         Ok(())
     }
 

@@ -54,7 +54,7 @@ pub const FROM_KEY: &str = "balsa-from";
 const FROM_URL_KEY: &str = "balsa-from-url";
 /// Absent below cluster version 3.
 const LINEAGE_KEY: &str = "balsa-lineage";
-/// A restored member sends this until it has a lineage.
+/// Present if the cluster began with a restore.
 pub(super) const RESTORE_KEY: &str = "balsa-restore";
 
 /// The error that a removed member gets; etcd's text.
@@ -331,7 +331,7 @@ impl Interceptor for Stamp {
             request.metadata_mut().insert(FROM_URL_KEY, url.clone());
         }
         let table = self.table.borrow();
-        if let Some(hash) = table.unconfirmed_restore() {
+        if let Some(hash) = table.restore_hash {
             request.metadata_mut().insert(RESTORE_KEY, hash.into());
         }
         if let Some(lineage) = table.lineage {
@@ -375,11 +375,9 @@ impl Interceptor for StampCheck {
             return Err(Error::MemberNotFound.into());
         }
         let from = number(FROM_KEY);
-        if let Some((from, lineage)) = from.zip(text(LINEAGE_KEY)) {
-            self.consensus.check_lineage(from, lineage)?;
-        }
-        if let Some((from, hash)) = from.zip(number(RESTORE_KEY)) {
-            self.consensus.check_restore(from, hash)?;
+        if let Some(from) = from {
+            let restore_hash = text(RESTORE_KEY).and_then(|hash| hash.parse().ok());
+            self.consensus.check_origin(from, text(LINEAGE_KEY), restore_hash)?;
         }
         if from.is_some_and(|from| self.is_removed(from)) {
             return Err(Status::permission_denied(REMOVED));

@@ -23,7 +23,7 @@ use super::proposer::{CommandResult, Queued};
 use super::read_index::Reader;
 use super::rollback::cause::Cause;
 use super::rollback::guard::Guard;
-use super::rollback::strangers::{Relation, Standing};
+use super::rollback::strangers::Standing;
 use super::state_machine::StateMachine;
 use super::types::{LeaderId, LogId, TypeConfig};
 use super::write_clock::WriteClock;
@@ -274,8 +274,8 @@ impl Consensus for RaftConsensus {
         }
     }
 
-    fn check_lineage(&self, from: u64, lineage: &str) -> Result<(), Error> {
-        let theirs = Lineage::parse(lineage).ok_or(Error::ClusterIdMismatch)?;
+    fn check_origin(&self, from: u64, lineage: Option<&str>, restore_hash: Option<u32>) -> Result<(), Error> {
+        let lineage = lineage.map(|text| Lineage::parse(text).ok_or(Error::ClusterIdMismatch)).transpose()?;
         let applied_entries = *self.inner.applied.borrow() + 1;
         let peers = &self.inner.routes.peers;
         let table = peers.table();
@@ -285,13 +285,7 @@ impl Consensus for RaftConsensus {
             table: &table,
             stored_by_caller: self.guard().stored_by(from),
         };
-        self.guard().check_relation(from, standing.relation(from, theirs), &table)
-    }
-
-    fn check_restore(&self, from: u64, hash: u64) -> Result<(), Error> {
-        let table = self.inner.routes.peers.table();
-        let differs = table.unconfirmed_restore().is_some_and(|own| u64::from(own) != hash);
-        self.guard().check_relation(from, if differs { Relation::Stranger } else { Relation::Same }, &table)
+        self.guard().check_relation(from, standing.relation(from, lineage, restore_hash), &table)
     }
 
     fn member_channel(&self, id: u64) -> Option<StampedChannel> {

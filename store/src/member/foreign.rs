@@ -67,7 +67,7 @@ impl ForeignCheck<'_> {
             if member.started.guard().strangers().are_majority(&table) {
                 return io::Error::other(format!(
                     "most members have {}: give this member the same data as theirs, or move this directory away and replace the member",
-                    strangers::difference(&table)
+                    strangers::DIFFERENCE
                 ));
             }
             if let Err(error) = self.ask_peers().await {

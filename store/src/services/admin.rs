@@ -30,7 +30,7 @@ impl Admin for AdminService {
     async fn start_scrub(&self, _: Request<StartScrubRequest>) -> Answer<LogPosition> {
         if self.context.current_level().await? < INTEGRITY {
             return Err(Status::failed_precondition(format!(
-                "a scrub needs cluster version {INTEGRITY}: finish the upgrade of all members"
+                "a scrub needs cluster version {INTEGRITY}: start every member at least once, and finish the upgrade of all members"
             )));
         }
         schedule::start(&self.context, Scrub { is_urgent: true }).await?;

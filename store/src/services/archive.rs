@@ -36,7 +36,7 @@ impl ArchiveService {
     async fn prepare(&self) -> Result<(), Status> {
         if self.context.current_level().await? < ARCHIVE {
             return Err(Status::failed_precondition(format!(
-                "the archive needs cluster version {ARCHIVE}: finish the upgrade of all members"
+                "the archive needs cluster version {ARCHIVE}: start every member at least once, and finish the upgrade of all members"
             )));
         }
         Ok(())

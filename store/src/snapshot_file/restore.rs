@@ -22,6 +22,7 @@ use crate::config::{self, ConfigError, Url};
 use crate::consensus::MemberNode;
 use crate::consensus::log_store;
 use crate::consensus::stored::{self, SEED_PLACE, Seed};
+use crate::data_dir::UNFINISHED_RESTORE;
 use crate::membership::{self, id_file};
 use crate::mvcc::codec::{self, Kind, Meta, Record};
 use crate::mvcc::load;
@@ -87,8 +88,8 @@ pub fn restore_without(options: &Options, is_left_out: KeyFilter<'_>) -> Result<
     if !is_empty(&options.data_dir) {
         return Err(RestoreError::NotEmpty(options.data_dir.clone()));
     }
-    let unfinished = options.data_dir.join("restoring");
-    make_private(&options.data_dir).and_then(|()| make_private(&unfinished)).map_err(failed)?;
+    let unfinished = options.data_dir.join(UNFINISHED_RESTORE);
+    let _lock = prepare(&unfinished).map_err(failed)?;
     let restored = build(options, &file, &unfinished, is_left_out)?;
     std::fs::rename(&unfinished, options.data_dir.join("member")).map_err(failed)?;
     sync_dir(&options.data_dir).map_err(failed)?;
@@ -121,9 +122,7 @@ fn build(
     place(&mut last, revision, &seed);
     table(&mut last, &members);
     backend.write(&last)?;
-    if members.len() > 1 {
-        record_hash(&backend)?;
-    }
+    record_hash(&backend)?;
     backend.sync()?;
     log_store::seed(&dir.join("wal"), (cluster_id, member_id), &seed)?;
     // So that a start need not repeat the flags, as etcd's documents leave them out then.
@@ -194,12 +193,35 @@ fn place(batch: &mut WriteBatch, revision: i64, seed: &Seed) {
     batch.put(Column::Meta, load::MEMBERSHIP, seed.membership.clone());
 }
 
-/// Nothing there, or an empty folder.
+/// A new file system counts as empty, and so does what an interrupted restore has left.
 fn is_empty(dir: &Path) -> bool {
+    holds_only(dir, &["lost+found", UNFINISHED_RESTORE])
+        && holds_only(&dir.join(UNFINISHED_RESTORE), &["state", "wal", id_file::FILE, id_file::UNFINISHED])
+}
+
+fn holds_only(dir: &Path, names: &[&str]) -> bool {
     match std::fs::read_dir(dir) {
-        Ok(mut entries) => entries.next().is_none(),
+        Ok(mut entries) => {
+            entries.all(|entry| entry.is_ok_and(|entry| names.iter().any(|name| entry.file_name() == *name)))
+        }
         Err(error) => error.kind() == io::ErrorKind::NotFound,
     }
+}
+
+/// Locks and empties the folder. It stays after a failure, so that no member starts there without data.
+fn prepare(unfinished: &Path) -> io::Result<File> {
+    make_private(unfinished)?;
+    let lock = File::open(unfinished)?;
+    lock.try_lock().map_err(|error| io::Error::other(format!("another restore may be running: {error}")))?;
+    if id_file::read(unfinished)?.is_some_and(|found| found.has_started) {
+        return Err(io::Error::other(format!("{} holds a member that has run", unfinished.display())));
+    }
+    for folder in ["state", "wal"].map(|name| unfinished.join(name)) {
+        if folder.try_exists()? {
+            std::fs::remove_dir_all(folder)?;
+        }
+    }
+    Ok(lock)
 }
 
 fn make_private(dir: &Path) -> io::Result<()> {

@@ -160,7 +160,7 @@ impl Exchange {
             self.report().iter().map(|(member, mark)| mark::named(*member, mark)).collect();
         headers.insert(MARKS_KEY, HeaderValue::try_from(marks.join(",")).expect("marks are ASCII"));
         // An answer has no stamp, and a starting member needs this before its first election.
-        if let Some(hash) = self.routes.peers.table().unconfirmed_restore() {
+        if let Some(hash) = self.routes.peers.table().restore_hash {
             headers.insert(RESTORE_KEY, hash.into());
         }
     }

@@ -187,10 +187,8 @@ impl Guard {
 
     /// Keeps empty founders from outvoting member `from`, which was restored from a snapshot.
     pub(super) async fn yield_to_restored(&self, from: u64, table: &MemberTable) -> Result<(), Error> {
-        let has_published =
-            table.get(from).is_some_and(|member| !member.client_urls.is_empty()) || table.is_witness(from);
         // Such a member has replaced its data with a snapshot, and the marks decide.
-        if has_published || self.stored_by(from) > 0 {
+        if table.has_published(from) || self.stored_by(from) > 0 {
             return Ok(());
         }
         let looked = self.raft()?.with_raft_state(|state| {

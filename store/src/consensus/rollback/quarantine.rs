@@ -92,7 +92,7 @@ impl Quarantine {
         let repair = if cause.is_replaceable {
             "With --auto-repair, it asks the other members to replace it. "
         } else {
-            "To keep its data, stop all other members and start it with --force-new-cluster. Replacing it gives that data up. "
+            "To keep the data in this directory, stop all other members and start this one with --force-new-cluster. Replacing it gives that data up. "
         };
         format!("this member is quarantined, because {}. {repair}{}", cause.text, self.advice)
     }

@@ -2,6 +2,7 @@
 //!
 //! If a stranger has stored this lineage before, one of the two directories was exchanged, and the majority goes on.
 //! If it never has, this history began without it, on disks that were emptied or rolled back.
+//! A restore is the operator's choice, so the majority also goes on if a restore lies between the two.
 
 use std::collections::BTreeMap;
 
@@ -33,10 +34,31 @@ pub(crate) struct Standing<'a> {
 }
 
 impl Standing<'_> {
-    pub(crate) fn relation(&self, from: u64, theirs: Lineage) -> Relation {
+    pub(crate) fn relation(
+        &self,
+        from: u64,
+        lineage: Option<Lineage>,
+        restore_hash: Option<u32>,
+    ) -> Relation {
+        let table = self.table;
+        // A member that began empty has neither a hash nor a lineage until it receives the data.
+        let restore_is_between = match (table.restore_hash, restore_hash) {
+            (Some(own), Some(theirs)) => own != theirs,
+            (Some(_), None) => lineage.is_some() && !table.has_published(from) && self.stored_by_caller == 0,
+            (None, Some(_)) => table.lineage.is_some() && lineage.is_none(),
+            (None, None) => false,
+        };
+        match lineage {
+            Some(_) if lineage == table.lineage => Relation::Same,
+            _ if restore_is_between => Relation::Stranger,
+            Some(theirs) => self.by_other_lineage(from, theirs),
+            None => Relation::Same,
+        }
+    }
+
+    fn by_other_lineage(&self, from: u64, theirs: Lineage) -> Relation {
         let table = self.table;
         match table.lineage {
-            Some(own) if own == theirs => return Relation::Same,
             None if self.applied_entries < theirs.log_index => return Relation::Same,
             Some(own) if self.stored_by_caller >= own.log_index => return Relation::Stranger,
             Some(_) | None => {}
@@ -48,14 +70,9 @@ impl Standing<'_> {
     }
 }
 
-/// Says what a stranger has that this member does not.
-pub(crate) fn difference(table: &MemberTable) -> &'static str {
-    if table.unconfirmed_restore().is_some() {
-        "data that was restored from another snapshot, or with another --bump-revision"
-    } else {
-        "the data of another cluster, which was founded with equal flags"
-    }
-}
+/// What a stranger has.
+pub(crate) const DIFFERENCE: &str = "data of another origin (from before or after a restore, from another snapshot or \
+    --bump-revision, or from another cluster with equal flags)";
 
 /// When each member has last called as a stranger.
 #[derive(Default)]
@@ -67,7 +84,7 @@ impl Strangers {
             return;
         }
         if !self.contains(member) {
-            tracing::warn!("member {member:x} is refused: it has {}", difference(table));
+            tracing::warn!("member {member:x} is refused: it has {DIFFERENCE}");
         }
         self.0.lock().insert(member, Instant::now());
     }
@@ -104,8 +121,11 @@ mod tests {
             let mut table = MemberTable::new(records, Default::default());
             table.lineage = own;
             let cluster_id = ids::cluster_id([1, 2, 3]);
-            let found = Standing { cluster_id, applied_entries, table: &table, stored_by_caller }
-                .relation(from, theirs);
+            let found = Standing { cluster_id, applied_entries, table: &table, stored_by_caller }.relation(
+                from,
+                Some(theirs),
+                None,
+            );
             assert_eq!(
                 found, expected,
                 "{own:?} after {applied_entries} entries, with {members:?}, called by {from}"
