@@ -172,7 +172,7 @@ async fn run_server(
     tasks.spawn_boxed(api.authenticator.clone().follow(files.authn, shutdown.clone()));
     tasks.spawn_boxed(api.admission.manifests.clone().follow(shutdown.clone()));
     if let Some(file) = files.authz {
-        tasks.spawn_boxed(api.authorizer.clone().follow(file, shutdown.clone()));
+        tasks.spawn_boxed(api.authorizer.clone().follow_file(file, egress.clone(), shutdown.clone()));
     }
     if let Some(keeper) = flowcontrol::Keeper::new(&api.flow) {
         tasks.spawn_boxed(keeper.run(shutdown.clone()));

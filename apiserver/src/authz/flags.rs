@@ -49,7 +49,6 @@ pub struct AuthzConfig {
 pub struct ConfigFile {
     pub path: PathBuf,
     pub changes: FollowedFiles,
-    pub(super) egress: Egress,
 }
 
 impl AuthzArgs {
@@ -60,10 +59,7 @@ impl AuthzArgs {
             let chain = config::read(&path, egress).map_err(|errors| {
                 errors.into_iter().map(|why| format!("--authorization-config: {why}")).collect::<Vec<_>>()
             })?;
-            return Ok(AuthzConfig {
-                chain,
-                file: Some(ConfigFile { path, changes, egress: egress.clone() }),
-            });
+            return Ok(AuthzConfig { chain, file: Some(ConfigFile { path, changes }) });
         }
         let mut errors = Vec::new();
         let mut chain = Chain::new();
@@ -127,7 +123,7 @@ impl AuthzConfig {
         self.chain.iter().any(|step| matches!(step, Step::AlwaysAllow))
     }
 
-    /// The authorizer, and the file that it has to [follow](Authorizer::follow).
+    /// The authorizer, and the file that it has to follow.
     pub fn into_authorizer(self, reader: Arc<dyn Reader>) -> (Authorizer, Option<ConfigFile>) {
         (Authorizer::with_chain(reader, self.chain), self.file)
     }

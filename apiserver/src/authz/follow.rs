@@ -12,8 +12,8 @@ use crate::egress::Egress;
 
 impl Authorizer {
     /// Ends with the server.
-    pub async fn follow(self, file: ConfigFile, shutdown: CancellationToken) {
-        let ConfigFile { path, mut changes, egress } = file;
+    pub(crate) async fn follow_file(self, file: ConfigFile, egress: Egress, shutdown: CancellationToken) {
+        let ConfigFile { path, mut changes } = file;
         while changes.changed(&shutdown).await.is_some() {
             match self.reload(&path, &egress) {
                 Ok(()) => {

@@ -9,12 +9,13 @@ use rustls::client::ResolvesClientCert;
 use rustls::pki_types::ServerName;
 use serde_json::Value;
 use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
 
 use crate::admission::{AdmissionConfig, Webhooks};
 use crate::aggregation::Aggregator;
 use crate::audit::{AuditArgs, AuditConfig};
 use crate::authn::{AuthnArgs, AuthnConfig, Identities};
-use crate::authz::{AuthzArgs, AuthzConfig};
+use crate::authz::{Authorizer, AuthzArgs, AuthzConfig, ConfigFile};
 use crate::backends::aggregated::Aggregated;
 use crate::backends::backend::Backend;
 use crate::definitions::Keeper;
@@ -46,6 +47,12 @@ impl AuthnArgs {
 impl AuthzArgs {
     pub fn into_config(self) -> Result<AuthzConfig, Vec<String>> {
         self.load(&Egress::default())
+    }
+}
+
+impl Authorizer {
+    pub async fn follow(self, file: ConfigFile, shutdown: CancellationToken) {
+        self.follow_file(file, Egress::default(), shutdown).await;
     }
 }
 

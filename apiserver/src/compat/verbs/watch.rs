@@ -54,6 +54,11 @@ impl Given {
 
 pub struct Watcher(new::Watcher);
 
+/// It was released with this trait. The successor does the work.
+impl Drop for Watcher {
+    fn drop(&mut self) {}
+}
+
 pub async fn watch(
     api: &Api,
     target: &Target,
