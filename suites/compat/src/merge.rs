@@ -35,6 +35,10 @@ pub fn merge(mut crates: Vec<Value>) -> Result<Value> {
             if let Some(is_crate) = item.pointer_mut("/inner/module/is_crate").filter(|_| offset > 0) {
                 *is_crate = false.into();
             }
+            // The checker takes a trait for sealed if it has a hidden path beside its public one.
+            if item["inner"]["module"].is_object() && item["attrs"].to_string().contains("doc(hidden)") {
+                item["visibility"] = "crate".into();
+            }
             index.insert(id, item);
         }
     }
