@@ -11,7 +11,8 @@ use hyper::body::Incoming;
 use hyper::server::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::io::{AsyncBufReadExt, DuplexStream};
-use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tonic::body::Body;
 use tonic::{Code, Status};
@@ -20,6 +21,7 @@ use tower::{Service, ServiceExt};
 use super::{CONTENT_TYPE, PATH, reader, writer};
 use crate::consensus::Routes;
 use crate::consensus::peer_traffic::Inbound;
+use crate::host::watch;
 use crate::limits::{
     CONNECTION_WINDOW_BYTES, MAX_CANCELLED_CALLS, STREAM_WINDOW_BYTES, TUNNEL_OLDER_MEMBER_INTERVAL,
 };
@@ -42,16 +44,14 @@ pub struct TunnelOffers {
 impl TunnelOffers {
     pub async fn run(self, tracker: TaskTracker, shutdown: CancellationToken) {
         let mut members = self.routes.members.clone();
-        let mut tasks: BTreeMap<u64, DropGuard> = BTreeMap::new();
+        let mut tasks: BTreeMap<u64, JoinHandle<()>> = BTreeMap::new();
         loop {
             let current = members.borrow_and_update().clone();
-            tasks.retain(|id, _| current.iter().any(|member| member.id == *id));
+            tasks.retain(|_, task| !task.is_finished());
             for member in current.iter().filter(|member| member.id != self.own_id) {
-                tasks.entry(member.id).or_insert_with(|| {
-                    let left = CancellationToken::new();
-                    tracker.spawn(self.clone().offer_until(member.id, left.clone(), shutdown.clone()));
-                    left.drop_guard()
-                });
+                tasks
+                    .entry(member.id)
+                    .or_insert_with(|| tracker.spawn(self.clone().offer_until(member.id, shutdown.clone())));
             }
             if !matches!(shutdown.run_until_cancelled(members.changed()).await, Some(Ok(()))) {
                 return;
@@ -59,7 +59,7 @@ impl TunnelOffers {
         }
     }
 
-    async fn offer_until(self, member: u64, left: CancellationToken, shutdown: CancellationToken) {
+    async fn offer_until(self, member: u64, shutdown: CancellationToken) {
         let offers = async {
             loop {
                 let pause = self.offer(member).await;
@@ -67,7 +67,9 @@ impl TunnelOffers {
             }
         };
         // The answer to a member's removal may still be on its way through the tunnel.
-        let drained = left.cancelled().then(|()| tokio::time::sleep(self.election_timeout));
+        let drained = until_it_lasts(self.routes.members.clone(), self.election_timeout, |members| {
+            members.iter().all(|view| view.id != member)
+        });
         tokio::select! {
             biased;
             () = shutdown.cancelled() => {}
@@ -140,10 +142,45 @@ impl TunnelOffers {
     }
 }
 
+/// Returns once `holds` has been true for `time`. A founder's list of members is empty for a moment, while the first leader
+/// replaces its first entry.
+async fn until_it_lasts<T>(mut value: watch::Receiver<T>, time: Duration, holds: impl Fn(&T) -> bool) {
+    while value.wait_for(&holds).await.is_ok() {
+        match tokio::time::timeout(time, value.wait_for(|now| !holds(now))).await {
+            Ok(Ok(())) => {}
+            Ok(Err(_)) => break,
+            Err(_) => return,
+        }
+    }
+    // Raft has stopped, but answers may still be on their way.
+    tokio::time::sleep(time).await;
+}
+
 /// The peer port's services are always ready.
 fn answer(
     mut services: Inbound<tonic::service::Routes>,
     request: Request<Incoming>,
 ) -> BoxFuture<'static, Result<Response<Body>, Infallible>> {
     services.call(request.map(Body::new)).boxed()
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::timeout;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_member_that_is_missing_for_a_moment_keeps_its_tunnel() {
+        let time = Duration::from_secs(1);
+        let (is_missing, seen) = watch::channel(true);
+        let mut drained = std::pin::pin!(until_it_lasts(seen, time, |is_missing| *is_missing));
+        assert!(timeout(time / 2, &mut drained).await.is_err());
+
+        is_missing.send_replace(false);
+        assert!(timeout(5 * time, &mut drained).await.is_err());
+
+        is_missing.send_replace(true);
+        assert!(timeout(2 * time, drained).await.is_ok());
+    }
 }
