@@ -232,10 +232,16 @@ async fn identify(settings: &Settings, connector: &Connector) -> Result<(u64, u6
         // The file is gone, and the log is not: it checks what the flags say.
         (config.cluster_id(), config.own_id())
     } else {
-        let ids = join::place(config, connector).await?;
+        let answers = join::survey(config, connector).await?;
+        let ids = join::choose(config, &answers)?;
         // After a restore or a growth, the flags no longer give the cluster's id.
         if !config.joins_existing_cluster {
             refuse_outdated(settings, ids, connector).await?;
+            if let Some(other) = join::expected_elsewhere(config, &answers) {
+                return Err(unusable(io::Error::other(format!(
+                    "it is empty, and the flags would found a new cluster beside cluster {other:x}, which lists this member: to join that, start with --initial-cluster-state=existing; otherwise stop its members first"
+                ))));
+            }
         }
         ids
     };

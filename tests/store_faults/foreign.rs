@@ -155,6 +155,10 @@ fn empty_members_wait_for_a_restored_one_or_stop_when_it_appears() -> Result<()>
     members.spawn(2, None)?;
     let address = members.peer_url(2).replace("http://", "");
     eventually("it listens", PATIENCE, || Ok(std::net::TcpStream::connect(&address)?))?;
+    members.flags.push("--initial-cluster-token=stale");
+    members.spawn(0, None)?;
+    expect_exit(members, 0, "would found a new cluster beside")?;
+    members.flags.clear();
     (0..2).try_for_each(|member| members.spawn(member, None))?;
     for member in 0..3 {
         members.wait_until_serving(member)?;
@@ -225,5 +229,34 @@ fn a_failed_restore_stops_the_member_and_can_be_repeated() -> Result<()> {
     balsactl(&line)?;
     members.start(0, None)?;
     ensure!(load::get(&members.endpoint(0), KEY)?.as_deref() == Some("saved"));
+    Ok(())
+}
+
+#[test]
+fn a_majority_that_began_again_stops_also_after_all_ids_were_replaced() -> Result<()> {
+    let members = &mut Members::new(3)?;
+    members.flags.push("--auto-repair");
+    members.start_all(None)?;
+    for member in 0..3 {
+        (0..3).try_for_each(|writer| {
+            eventually("a write", PATIENCE, || load::put(&members.endpoint(writer), KEY, "own")).map(drop)
+        })?;
+        members.process(member).stop()?;
+        fs::remove_dir_all(members.data_dir(member))?;
+        members.start(member, None)?;
+    }
+    (0..3).try_for_each(|member| members.process(member).stop().map(drop))?;
+    (0..2).try_for_each(|member| fs::remove_dir_all(members.data_dir(member)))?;
+    (0..2).try_for_each(|member| members.spawn(member, None))?;
+    (0..2).try_for_each(|member| members.wait_until_serving(member))?;
+    (0..WRITES).try_for_each(|number| load::put(&members.endpoint(number % 2), KEY, "new").map(drop))?;
+
+    members.spawn(2, None)?;
+
+    // A member is either quarantined, or hears first that its id was removed.
+    for member in 0..2 {
+        eventually("the member exits", PATIENCE, || members.process(member).ended().context("it runs"))?;
+    }
+    ensure!(members.process(2).ended().is_none());
     Ok(())
 }

@@ -368,19 +368,21 @@ impl Interceptor for StampCheck {
         if number(CLUSTER_ID_KEY) != Some(self.cluster_id) {
             return Err(Error::ClusterIdMismatch.into());
         }
-        if number(TARGET_KEY) != Some(self.member_id) {
-            if let Some((from, target)) = number(FROM_KEY).zip(number(TARGET_KEY)) {
-                self.consensus.note_misdirected(from, target);
-            }
-            return Err(Error::MemberNotFound.into());
-        }
         let from = number(FROM_KEY);
+        let target = number(TARGET_KEY);
+        if let Some((from, target)) = from.zip(target).filter(|(_, target)| *target != self.member_id) {
+            self.consensus.note_misdirected(from, target);
+        }
         if let Some(from) = from {
             let restore_hash = text(RESTORE_KEY).and_then(|hash| hash.parse().ok());
             self.consensus.check_origin(from, text(LINEAGE_KEY), restore_hash)?;
         }
         if from.is_some_and(|from| self.is_removed(from)) {
             return Err(Status::permission_denied(REMOVED));
+        }
+        // This comes last. After repairs, emptied members and a survivor know none of each other's ids.
+        if target != Some(self.member_id) {
+            return Err(Error::MemberNotFound.into());
         }
         if let Some(caller) = self.consensus.members().iter().find(|member| Some(member.id) == from) {
             self.addresses.announce(caller.id, &caller.node, text(FROM_URL_KEY));

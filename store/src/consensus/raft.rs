@@ -262,7 +262,12 @@ impl Consensus for RaftConsensus {
         let table = self.inner.routes.peers.table();
         let is_known = |id| table.get(id).is_some() || table.is_removed(id);
         let Progress { last_index, applied_index, .. } = self.progress();
-        if self.inner.raft.voter_ids().eq([self.member_id()])
+        // So do founders that have gone on without the caller.
+        let began_without_it = table.lineage.is_none()
+            && table.has_published(self.member_id())
+            && !table.has_published(from)
+            && self.leadership().leader.is_some();
+        if (began_without_it || self.inner.raft.voter_ids().eq([self.member_id()]))
             && applied_index >= last_index
             && !is_known(target)
             && !table.is_removed(from)

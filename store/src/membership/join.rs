@@ -79,14 +79,25 @@ pub enum JoinError {
 
 /// Cluster id and member id of a member that starts without data.
 pub async fn place(config: &Config, connector: &Connector) -> Result<(u64, u64), JoinError> {
+    choose(config, &survey(config, connector).await?)
+}
+
+/// Asks the other members of `--initial-cluster`.
+pub(crate) async fn survey(config: &Config, connector: &Connector) -> Result<Vec<RunningCluster>, JoinError> {
     let urls = others(config);
     let answers = futures::future::try_join_all(urls.iter().map(|url| ask_store(url, connector))).await?;
-    let answers: Vec<RunningCluster> = answers.into_iter().flatten().collect();
-    choose(config, &answers)
+    Ok(answers.into_iter().flatten().collect())
+}
+
+/// Returns the id of a cluster that expects this member, unless a peer confirms the cluster that the flags describe.
+pub(crate) fn expected_elsewhere(config: &Config, answers: &[RunningCluster]) -> Option<u64> {
+    let expecting = answers.iter().filter(|running| listed_as(config, running).is_some());
+    let ids: Vec<u64> = expecting.map(|running| running.cluster_id).collect();
+    ids.first().copied().filter(|_| !ids.contains(&config.cluster_id()))
 }
 
 /// Every answer counts, because a member that lags may not have applied this member's addition or its first start.
-fn choose(config: &Config, answers: &[RunningCluster]) -> Result<(u64, u64), JoinError> {
+pub(crate) fn choose(config: &Config, answers: &[RunningCluster]) -> Result<(u64, u64), JoinError> {
     let unused = |(cluster_id, member_id): (u64, u64)| {
         // Another cluster behind these URLs refuses our messages, and its own members speak up.
         let mut own_cluster = answers.iter().filter(|running| running.cluster_id == cluster_id);
@@ -154,12 +165,16 @@ pub(crate) fn other_ids(known: &[(u64, u64)], own: (u64, u64)) -> Option<(u64, u
 
 /// The id under which a member with this one's name and peer URL has served.
 fn served_as(config: &Config, running: &RunningCluster) -> Option<u64> {
+    listed_as(config, running).filter(|id| has_served(running, *id))
+}
+
+fn listed_as(config: &Config, running: &RunningCluster) -> Option<u64> {
     let own_urls = config.own_peer_urls();
     let is_this = |member: &&PageMember| {
         witness::own_name(&member.name, &member.client_urls).unwrap_or(&member.name) == config.name
             && member.peer_urls.iter().any(|url| own_urls.contains(url))
     };
-    running.members.iter().find(is_this).map(|member| member.id).filter(|id| has_served(running, *id))
+    running.members.iter().find(is_this).map(|member| member.id)
 }
 
 fn others(config: &Config) -> Vec<Url> {
