@@ -262,18 +262,18 @@ impl Consensus for RaftConsensus {
         let table = self.inner.routes.peers.table();
         let is_known = |id| table.get(id).is_some() || table.is_removed(id);
         let Progress { last_index, applied_index, .. } = self.progress();
-        // So do founders that have gone on without the caller.
+        // So do founders that have gone on without one of them. On a disk that is merely old, all have published.
         let began_without_it = table.lineage.is_none()
             && table.has_published(self.member_id())
             && !table.has_published(from)
-            && self.leadership().leader.is_some();
+            && table.voters().any(|voter| !table.has_published(voter.member_id));
         if (began_without_it || self.inner.raft.voter_ids().eq([self.member_id()]))
             && applied_index >= last_index
             && !is_known(target)
             && !table.is_removed(from)
         {
             let text = format!(
-                "its data directory is empty or older than it was: member {from:x} knows the later member {target:x} at its address, which is the one to remove"
+                "its data directory is empty or older than it was: member {from:x} knows the later member {target:x} at its address, so remove that id instead of the one below"
             );
             self.guard().quarantine(Cause { text, is_replaceable: false });
         }
