@@ -23,7 +23,7 @@ pub(crate) enum Relation {
     Survivor,
 }
 
-/// What this member knows when a call arrives.
+/// Holds the state by which this member judges a caller.
 pub(crate) struct Standing<'a> {
     pub cluster_id: u64,
     /// Read this before `table`, so that the table includes them.
@@ -70,11 +70,11 @@ impl Standing<'_> {
     }
 }
 
-/// What a stranger has.
+/// The messages about a stranger share these words.
 pub(crate) const DIFFERENCE: &str = "data of another origin (from before or after a restore, from another snapshot or \
     --bump-revision, or from another cluster with equal flags)";
 
-/// When each member has last called as a stranger.
+/// Records when each member last called as a stranger.
 #[derive(Default)]
 pub(crate) struct Strangers(Mutex<BTreeMap<u64, Instant>>);
 
