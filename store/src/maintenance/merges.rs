@@ -3,7 +3,9 @@
 //! RocksDB does not look at the free space first. A merge that takes all of it fails the next write, also after each restart.
 //! Its merges may leave out the files that hold the deletions, so only a rewrite of all values is known to leave little.
 
-use tokio::time::{Instant, sleep};
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::backend::space::{DiskUsage, check_room};
@@ -22,6 +24,7 @@ pub async fn run(mvcc: Mvcc, shutdown: CancellationToken) {
     let mut rewritten_bytes = 0;
     while let Some(disk) = disk_usage(&mvcc) {
         let began = Instant::now();
+        let removed = mvcc.removed_revision();
         let backend = mvcc.version().backend.clone();
         let has_room = disk.free_bytes >= disk.merge_bytes();
         let decide = move || {
@@ -42,11 +45,22 @@ pub async fn run(mvcc: Mvcc, shutdown: CancellationToken) {
         } else {
             ARCHIVE_TRIM_INTERVAL
         };
-        let rest = if has_rewritten || has_room { began.elapsed() } else { began.elapsed() * REST_FACTOR };
-        if shutdown.run_until_cancelled(sleep(interval.max(rest))).await.is_none() {
+        let worked = began.elapsed();
+        let pause = async {
+            sleep(interval.max(worked)).await;
+            if !has_rewritten && !has_room {
+                rest(&mvcc, removed, worked).await;
+            }
+        };
+        if shutdown.run_until_cancelled(pause).await.is_none() {
             return;
         }
     }
+}
+
+/// A compaction after `removed` ends the rest, because it may have left little enough to rewrite.
+async fn rest(mvcc: &Mvcc, removed: i64, worked: Duration) {
+    timeout(worked * REST_FACTOR, mvcc.compaction_removed(removed + 1)).await.ok();
 }
 
 /// Takes and returns the size that the last rewrite has left.
@@ -65,4 +79,30 @@ fn rewrite_if_grown(backend: &dyn Backend, rewritten_bytes: u64) -> u64 {
 
 fn disk_usage(mvcc: &Mvcc) -> Option<DiskUsage> {
     mvcc.version().backend.disk_usage()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::backend::MemoryBackend;
+    use crate::mvcc::load::load;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_compaction_during_a_slow_count_ends_the_rest() {
+        let backend: Arc<dyn Backend> = Arc::new(MemoryBackend::new());
+        let mvcc = Mvcc::new(load(&backend).unwrap().version, 0);
+        let removed = mvcc.removed_revision();
+        let worked = Duration::from_secs(5);
+        let began = Instant::now();
+        rest(&mvcc, removed, worked).await;
+        assert_eq!(began.elapsed(), worked * REST_FACTOR);
+
+        mvcc.compaction_done(1);
+
+        let began = Instant::now();
+        rest(&mvcc, removed, worked).await;
+        assert_eq!(began.elapsed(), Duration::ZERO);
+    }
 }

@@ -269,6 +269,11 @@ impl Mvcc {
         if is_done { Ok(()) } else { Err(Error::Corrupt) }
     }
 
+    /// The revision of the last compaction whose versions have been removed.
+    pub(crate) fn removed_revision(&self) -> i64 {
+        self.shared.removal.borrow().finished
+    }
+
     pub(crate) fn compaction_done(&self, revision: i64) {
         self.shared.removal.send_replace(Removal { finished: revision, failed: None });
     }
