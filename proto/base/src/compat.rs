@@ -95,3 +95,7 @@ impl TryFrom<Gate> for Feature {
         released.into_iter().find(|feature| Gate::from(*feature) == gate).ok_or(gate)
     }
 }
+
+// It was released with these traits, which the library's lock does not imply.
+impl std::panic::UnwindSafe for crate::metrics::instrument::Histogram {}
+impl std::panic::RefUnwindSafe for crate::metrics::instrument::Histogram {}

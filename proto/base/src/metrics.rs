@@ -1,7 +1,7 @@
-//! Writes metrics in Prometheus' text format.
+//! Writes metrics in Prometheus' text format 0.0.4, which `prometheus_client` lacks. That library holds all values.
 //!
-//! Components register their series with `prometheus_client`, and serve them with [`text::prometheus`]. A [`page::Page`] is for series
-//! that are computed during a scrape, and for the store, whose numbers must be spelled as etcd spells them.
+//! [`text::prometheus`] converts what a registry has encoded. A [`page::Page`] lists series one by one: those that are computed
+//! during a scrape, and those of a store member.
 
 pub mod instrument;
 pub mod page;

@@ -1,11 +1,12 @@
-//! Counters, gauges and histograms, made of atomics without a lock. Cheap to clone; clones count into the same.
+//! Wraps the counters, gauges and histograms of `prometheus_client`, so that a page can read them. Clones share their value.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use prometheus_client::encoding::prometheus_protobuf::{self, prometheus_data_model};
+use prometheus_client::metrics::{counter, gauge, histogram};
+use prometheus_client::registry::Registry;
 
 /// Only grows.
 #[derive(Debug, Clone, Default)]
-pub struct Counter(Arc<AtomicU64>);
+pub struct Counter(counter::Counter);
 
 impl Counter {
     pub fn inc(&self) {
@@ -13,29 +14,29 @@ impl Counter {
     }
 
     pub fn add(&self, more: u64) {
-        self.0.fetch_add(more, Ordering::Relaxed);
+        self.0.inc_by(more);
     }
 
     pub fn get(&self) -> u64 {
-        self.0.load(Ordering::Relaxed)
+        self.0.get()
     }
 }
 
 /// Goes up and down.
 #[derive(Debug, Clone, Default)]
-pub struct Gauge(Arc<AtomicI64>);
+pub struct Gauge(gauge::Gauge);
 
 impl Gauge {
     pub fn inc(&self) {
-        self.0.fetch_add(1, Ordering::Relaxed);
+        self.0.inc();
     }
 
     pub fn dec(&self) {
-        self.0.fetch_sub(1, Ordering::Relaxed);
+        self.0.dec();
     }
 
     pub fn set(&self, value: i64) {
-        self.0.store(value, Ordering::Relaxed);
+        self.0.set(value);
     }
 
     /// Counts one more until the guard is dropped, also when a task is cut off.
@@ -45,7 +46,7 @@ impl Gauge {
     }
 
     pub fn get(&self) -> i64 {
-        self.0.load(Ordering::Relaxed)
+        self.0.get()
     }
 }
 
@@ -61,22 +62,11 @@ impl Drop for Held {
 
 /// How often values fell below each bound.
 #[derive(Debug, Clone)]
-pub struct Histogram(Arc<Buckets>);
-
-#[derive(Debug)]
-struct Buckets {
-    bounds: Vec<f64>,
-    /// One more than bounds: the last is for what is above all of them.
-    counts: Vec<AtomicU64>,
-    /// Bits of a float.
-    sum: AtomicU64,
-}
+pub struct Histogram(histogram::Histogram);
 
 impl Histogram {
     pub fn new(bounds: impl IntoIterator<Item = f64>) -> Histogram {
-        let bounds: Vec<f64> = bounds.into_iter().collect();
-        let counts = (0..=bounds.len()).map(|_| AtomicU64::new(0)).collect();
-        Histogram(Arc::new(Buckets { bounds, counts, sum: AtomicU64::new(0) }))
+        Histogram(histogram::Histogram::new(bounds))
     }
 
     /// `count` bounds, each `factor` times the one before.
@@ -86,26 +76,25 @@ impl Histogram {
 
     /// A bound belongs to the bucket below it.
     pub fn observe(&self, value: f64) {
-        let Buckets { bounds, counts, sum } = &*self.0;
-        let bucket = bounds.partition_point(|bound| *bound < value);
-        counts[bucket].fetch_add(1, Ordering::Relaxed);
-        // Another thread may add at the same moment; then it is tried again.
-        let add = |bits| Some((f64::from_bits(bits) + value).to_bits());
-        let _ = sum.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);
+        self.0.observe(value);
     }
 
     pub fn sum(&self) -> f64 {
-        f64::from_bits(self.0.sum.load(Ordering::Relaxed))
+        self.read().sample_sum
     }
 
     /// Each bound with how many values were at or below it; the last, infinite one has them all.
     pub fn cumulative(&self) -> Vec<(f64, u64)> {
-        let bounds = self.0.bounds.iter().copied().chain([f64::INFINITY]);
-        let counts = self.0.counts.iter().scan(0, |seen, count| {
-            *seen += count.load(Ordering::Relaxed);
-            Some(*seen)
-        });
-        bounds.zip(counts).collect()
+        self.read().bucket.iter().map(|bucket| (bucket.upper_bound, bucket.cumulative_count)).collect()
+    }
+
+    /// The library shows the buckets only to an encoder.
+    pub(super) fn read(&self) -> prometheus_data_model::Histogram {
+        let mut registry = Registry::default();
+        registry.register("read", "", self.0.clone());
+        let families = prometheus_protobuf::encode(&registry).expect("only labels and exemplars can fail");
+        let mut series = families.into_iter().flat_map(|family| family.metric);
+        series.find_map(|series| series.histogram).expect("the registry holds a histogram")
     }
 }
 

@@ -71,15 +71,14 @@ impl Page {
     }
 
     pub fn buckets(&mut self, name: &str, labels: &[Label<'_>], histogram: &Histogram) {
-        let buckets = histogram.cumulative();
-        for (bound, count) in &buckets {
-            let bound = Number(*bound).to_string();
+        let read = histogram.read();
+        for bucket in &read.bucket {
+            let bound = Number(bucket.upper_bound).to_string();
             let labels = [labels, &[("le", bound.as_str())]].concat();
-            self.sample(&format!("{name}_bucket"), &labels, *count as f64);
+            self.sample(&format!("{name}_bucket"), &labels, bucket.cumulative_count as f64);
         }
-        self.sample(&format!("{name}_sum"), labels, histogram.sum());
-        let all = buckets.last().map_or(0, |(_, count)| *count);
-        self.sample(&format!("{name}_count"), labels, all as f64);
+        self.sample(&format!("{name}_sum"), labels, read.sample_sum);
+        self.sample(&format!("{name}_count"), labels, read.sample_count as f64);
     }
 
     fn write(&mut self, text: std::fmt::Arguments<'_>) {
@@ -103,7 +102,7 @@ impl Display for Labels<'_> {
 }
 
 /// As Go prints it in its shortest form: with an exponent below 1e-4, and from a million on.
-struct Number(f64);
+pub(super) struct Number(pub f64);
 
 impl Display for Number {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {

@@ -2,6 +2,8 @@
 
 use std::fmt::Write;
 
+use super::page::Number;
+
 /// Metrics in Prometheus' text format 0.0.4. What differs: counters are announced by the names that their samples have, bounds of
 /// buckets are spelled as Go spells them, and there is no end mark.
 pub fn prometheus(open_metrics: &str) -> String {
@@ -17,7 +19,7 @@ pub fn prometheus(open_metrics: &str) -> String {
         } else if line.starts_with("# ") {
             Ok(())
         } else if let Some((before, bound, after)) = bound(line) {
-            writeln!(text, "{before}{}{after}", bound.strip_suffix(".0").unwrap_or(bound))
+            writeln!(text, "{before}{}{after}", Number(bound))
         } else {
             writeln!(text, "{line}")
         };
@@ -33,10 +35,10 @@ fn announce(text: &mut String, help: &str, name_and_type: &str) -> std::fmt::Res
 }
 
 /// A bucket's line around its bound.
-fn bound(line: &str) -> Option<(&str, &str, &str)> {
+fn bound(line: &str) -> Option<(&str, f64, &str)> {
     let start = line.find("le=\"").filter(|at| line[..*at].ends_with([',', '{']))? + 4;
     let end = start + line[start..].find('"')?;
-    Some((&line[..start], &line[start..end], &line[end..]))
+    Some((&line[..start], line[start..end].parse().ok()?, &line[end..]))
 }
 
 #[cfg(test)]
@@ -50,5 +52,13 @@ mod tests {
         let expect = "# HELP a_total Things.\n# TYPE a_total counter\na_total{title=\"1.0\"} 3\n\
                       # HELP h Times.\n# TYPE h histogram\nh_sum 0.5\nh_bucket{x=\"y\",le=\"1\"} 1\n";
         assert_eq!(prometheus(open), expect);
+    }
+
+    #[test]
+    fn bounds_are_spelled_as_on_a_page() {
+        let bucket = |bound| format!("h_bucket{{le=\"{bound}\"}} 1\n");
+        for (open, expected) in [("1000000.0", "1e+06"), ("0.00001", "1e-05"), ("+Inf", "+Inf")] {
+            assert_eq!(prometheus(&bucket(open)), bucket(expected));
+        }
     }
 }
