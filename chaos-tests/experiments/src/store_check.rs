@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use balsa_base::atomic_file;
+use balsa_base::poll::Poll;
 use balsa_chaos_engine::history::key_space::KeySpace;
 use balsa_chaos_engine::history::{History, Incident, Record, Recorder, Request};
 use balsa_chaos_engine::properties::{OF_CLUSTERS, Property};
@@ -182,14 +183,9 @@ async fn clear(members: &[MemberEndpoint], prefix: &str) -> Result<i64> {
 }
 
 async fn patiently<T>(attempt: impl AsyncFn(usize) -> Result<T>) -> Result<T> {
-    let (began, mut turn) = (Instant::now(), 0);
-    loop {
-        match timeout(PATIENCE, attempt(turn)).await? {
-            Err(_) if began.elapsed() < PATIENCE => sleep(TICK).await,
-            outcome => return outcome,
-        }
-        turn += 1;
-    }
+    let mut turns = 0..;
+    let bounded = async || timeout(PATIENCE, attempt(turns.next().unwrap_or_default())).await?;
+    Poll { interval: TICK, timeout: PATIENCE }.until(bounded).await
 }
 
 fn judge(folder: &Path, job: &Job, history: &History, report: &mut Report) -> Result<()> {

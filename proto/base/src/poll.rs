@@ -20,7 +20,17 @@ impl Poll {
         }
     }
 
-    /// Does the same on a thread that may block.
+    /// Cancels the running attempt at the timeout, and returns the error of the one before it, if any.
+    pub async fn until_or_cancel<T, E>(
+        self,
+        mut attempt: impl AsyncFnMut() -> Result<T, E>,
+    ) -> Result<T, Option<E>> {
+        let mut last = None;
+        let polling = self.until(async || attempt().await.map_err(|error| last = Some(error)));
+        tokio::time::timeout(self.timeout, polling).await.ok().and_then(Result::ok).ok_or(last)
+    }
+
+    /// Works like [`Self::until`], on a thread that may block.
     pub fn block_until<T, E>(self, mut attempt: impl FnMut() -> Result<T, E>) -> Result<T, E> {
         let began = std::time::Instant::now();
         loop {
@@ -46,6 +56,19 @@ mod tests {
                 if attempts == succeeds_at { Ok(attempts) } else { Err(attempts) }
             };
             assert_eq!(poll.until(attempt).await, expected);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_cancelled_attempt_leaves_the_error_before_it() {
+        let poll = Poll { interval: Duration::from_secs(1), timeout: Duration::from_secs(3) };
+        for earlier in [None, Some("refused")] {
+            let mut next = earlier;
+            let attempt = async || match next.take() {
+                Some(error) => Err::<(), _>(error),
+                None => std::future::pending().await,
+            };
+            assert_eq!(poll.until_or_cancel(attempt).await, Err(earlier));
         }
     }
 }

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
+use balsa_base::poll::Poll;
 use jiff::Timestamp;
-use tokio::time::{Instant, sleep, timeout_at};
 
 use super::duty::PROBLEM;
 use crate::cluster::machines::cert_order::{Order, Task};
@@ -85,16 +85,9 @@ impl Dispatcher {
 
     /// Repeats `attempt` until it succeeds, since the API is away while a lone control plane restarts.
     pub async fn until<T>(&self, attempt: impl AsyncFn() -> Result<T>) -> Result<T> {
-        let deadline = Instant::now() + self.patience;
-        let mut last = anyhow!("the API does not answer: see balsa status");
-        while Instant::now() < deadline {
-            match timeout_at(deadline, attempt()).await {
-                Ok(Ok(value)) => return Ok(value),
-                Ok(Err(error)) => last = error,
-                Err(_) => break,
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-        Err(last)
+        let poll = Poll { interval: POLL_INTERVAL, timeout: self.patience };
+        poll.until_or_cancel(attempt)
+            .await
+            .map_err(|last| last.unwrap_or_else(|| anyhow!("the API does not answer: see balsa status")))
     }
 }

@@ -13,11 +13,11 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use balsa_base::flags::duration;
+use balsa_base::poll::Poll;
 use balsa_chaos_engine::history::History;
 use balsa_chaos_engine::properties::Check;
 use balsa_chaos_engine::report::{Heading, Verdict, make_folder, series};
 use balsa_history::ClusterFlags;
-use tokio::time::{sleep, timeout};
 
 use super::files::{self, Reports, say};
 use crate::limits::TICK;
@@ -152,11 +152,10 @@ async fn explore(args: &Args, trials: &mut Trials<'_>, checks: &mut Checks) -> R
 
 /// `what` completes "wait until".
 async fn until(what: &str, mut holds: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
-    let polling = async {
-        while !holds().await? {
-            sleep(TICK).await;
-        }
-        Ok(())
+    let ended = async || match holds().await {
+        Ok(false) => Err(()),
+        outcome => Ok(outcome.map(drop)),
     };
-    timeout(LONGEST_WAIT, polling).await.with_context(|| format!("wait until {what}"))?
+    let outcome = Poll { interval: TICK, timeout: LONGEST_WAIT }.until_or_cancel(ended).await;
+    outcome.ok().with_context(|| format!("wait until {what}: not within {LONGEST_WAIT:?}"))?
 }
