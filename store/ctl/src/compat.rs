@@ -1,5 +1,7 @@
 //! Keeps the Rust paths of earlier releases.
 
+pub mod verbs;
+
 pub mod watch_interactive {
     pub use crate::watch::interactive::*;
 }

@@ -56,7 +56,6 @@ pub mod turn;
 pub mod txn;
 pub mod txn_syntax;
 pub mod user;
-pub mod verbs;
 pub mod verify;
 pub mod version;
 pub mod watch;
@@ -70,7 +69,7 @@ use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{FromArgMatches, Parser};
 
-pub use compat::{main, watch_interactive};
+pub use compat::{main, verbs, watch_interactive};
 pub use display::{Answer, Display};
 pub use failure::Failure;
 pub use flags::Flags;

@@ -2,9 +2,9 @@
 
 use clap::Subcommand;
 
-use super::failure::Failure;
-use super::flags::Flags;
-use super::{
+use crate::failure::Failure;
+use crate::flags::Flags;
+use crate::{
     Cli, alarm, auth, bench, check, compaction, completion, defrag, del, diff, downgrade, elect, endpoint,
     get, go_flags, hashkv, history, inspect, lease, lock, member, mirror, move_leader, offline, put, role,
     snapshot, top, txn, user, verify, version, watch,
