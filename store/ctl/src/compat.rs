@@ -6,6 +6,21 @@ pub mod watch_interactive {
     pub use crate::watch::interactive::*;
 }
 
+pub(crate) mod get {
+    use crate::get::{Args, Get, read};
+    use crate::{Failure, Flags};
+
+    impl From<Args> for Get {
+        fn from(args: Args) -> Self {
+            Self { args, stream: false, at: None }
+        }
+    }
+
+    pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
+        read(flags, args.into()).await
+    }
+}
+
 pub(crate) mod member {
     pub use crate::connect::members as list;
 }

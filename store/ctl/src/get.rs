@@ -1,6 +1,6 @@
 //! `get` reads a key, a range or a prefix.
 
-pub(crate) mod at;
+mod at;
 
 use balsa_store::mvcc::prefix_end;
 use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
@@ -13,6 +13,7 @@ use super::flags::{Flags, Format};
 use super::past::Moment;
 use super::readable::ValueFlags;
 use super::{Answer, connect, print, raw_word, say};
+pub use crate::compat::get::run;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -65,37 +66,22 @@ pub struct Args {
     pub values: ValueFlags,
 }
 
-/// Not a field of [`Args`], which `txn` shares.
-pub(crate) fn stream_flag() -> clap::Arg {
-    clap::Arg::new("stream")
-        .long("stream")
-        .action(clap::ArgAction::SetTrue)
-        .help("Read the range in chunks, with the RangeStream call")
+/// Adds the flags that a `get` within a `txn` lacks.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Get {
+    #[command(flatten)]
+    pub args: Args,
+    /// Read the range in chunks, with the RangeStream call
+    #[arg(long)]
+    pub stream: bool,
+    /// Read the archive at this revision or time, such as 14:05 or "10m ago". The writers go to stderr
+    #[arg(long, value_name = "WHEN", conflicts_with_all = [
+        "rev", "stream", "consistency", "order", "sort_by", "min_create_rev", "max_create_rev", "min_mod_rev", "max_mod_rev",
+    ])]
+    pub at: Option<Moment>,
 }
 
-#[derive(Clone, Copy, Default)]
-pub(crate) enum Source {
-    #[default]
-    Range,
-    Stream,
-    Past(Moment),
-}
-
-impl Source {
-    pub(crate) fn of(get: &clap::ArgMatches) -> Source {
-        match get.get_one("at") {
-            Some(moment) => Source::Past(*moment),
-            None if get.get_flag("stream") => Source::Stream,
-            None => Source::Range,
-        }
-    }
-}
-
-pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
-    read(flags, args, Source::Range).await
-}
-
-pub(crate) async fn read(flags: &Flags, args: Args, source: Source) -> Result<(), Failure> {
+pub(crate) async fn read(flags: &Flags, Get { args, stream, at }: Get) -> Result<(), Failure> {
     let value_only = args.print_value_only;
     let count_only = args.count_only;
     let (is_pretty, readable) = (args.values.is_pretty(flags), args.values.readable(flags));
@@ -113,10 +99,10 @@ pub(crate) async fn read(flags: &Flags, args: Args, source: Source) -> Result<()
     }
     let connection = connect::any(flags).await?;
     let mut client = connect::kv(flags, connection.clone());
-    let response = match source {
-        Source::Range => connect::ask(flags, client.range(request)).await?,
-        Source::Stream => connect::ask(flags, in_chunks(client, request)).await?,
-        Source::Past(moment) => at::read(flags, connection, request, moment).await?,
+    let response = match at {
+        Some(moment) => at::read(flags, connection, request, moment).await?,
+        None if stream => connect::ask(flags, in_chunks(client, request)).await?,
+        None => connect::ask(flags, client.range(request)).await?,
     };
     if flags.format() == Format::Yaml {
         return response.kvs.iter().try_for_each(|kv| say(decoded::yaml(kv, parts, readable)?));

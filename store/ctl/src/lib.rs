@@ -48,6 +48,7 @@ pub mod role;
 pub mod session;
 pub mod signal;
 pub mod snapshot;
+mod subcommand;
 pub mod terminal;
 pub mod tls;
 pub mod tls_mistakes;
@@ -73,7 +74,7 @@ pub use compat::{main, verbs, watch_interactive};
 pub use display::{Answer, Display};
 pub use failure::Failure;
 pub use flags::Flags;
-use verbs::Verb;
+use subcommand::Subcommand;
 
 #[derive(Debug, Parser)]
 #[command(
@@ -90,16 +91,6 @@ struct Cli {
     verb: Subcommand,
 }
 
-/// It succeeds [`Verb`], which is released and cannot grow.
-#[derive(Debug, clap::Subcommand)]
-enum Subcommand {
-    #[command(flatten)]
-    Verb(Verb),
-    /// Keep changes and their writers beyond compactions; list, size and trim them
-    #[command(subcommand)]
-    Archive(archive::Verb),
-}
-
 /// The command line, for man pages and shell completion.
 pub fn command() -> clap::Command {
     go_flags::command::<Cli>()
@@ -110,8 +101,6 @@ pub fn main_with(decoder: flags::Decoder) -> ExitCode {
     let command = command();
     let words = go_flags::flags_last(&command, std::env::args_os().collect());
     let matches = command.try_get_matches_from(words);
-    let source =
-        matches.iter().find_map(|it| it.subcommand_matches("get")).map(get::Source::of).unwrap_or_default();
     let has_timeout =
         matches.iter().any(|it| it.value_source("command_timeout") != Some(ValueSource::DefaultValue));
     let parsed = matches.and_then(|matches| Cli::from_arg_matches(&matches));
@@ -139,7 +128,7 @@ pub fn main_with(decoder: flags::Decoder) -> ExitCode {
             return ExitCode::from(failure::ERROR);
         }
     };
-    let done = runtime.block_on(run(cli, PassedFlags { source, has_timeout }, decoder));
+    let done = runtime.block_on(run(cli, has_timeout, decoder));
     // A thread may sit in a read of stdin, which nothing wakes.
     runtime.shutdown_background();
     match done {
@@ -153,28 +142,20 @@ pub fn main_with(decoder: flags::Decoder) -> ExitCode {
     }
 }
 
-/// Records whether the user passed `--stream`, `--at` and `--command-timeout`. The released public structs cannot gain fields for them.
-struct PassedFlags {
-    source: get::Source,
-    has_timeout: bool,
-}
-
-async fn run(cli: Cli, passed: PassedFlags, decoder: flags::Decoder) -> Result<(), Failure> {
+async fn run(cli: Cli, has_timeout: bool, decoder: flags::Decoder) -> Result<(), Failure> {
     let Cli { mut flags, verb } = cli;
     flags.resolve()?;
     flags.decoder = Some(decoder);
-    if flags.format() == flags::Format::Yaml && !matches!(verb, Subcommand::Verb(Verb::Get(_))) {
+    if flags.format() == flags::Format::Yaml && !matches!(verb, Subcommand::Get(_)) {
         return Err(Failure::new(failure::BAD_FEATURE, "only get is printed as yaml: use -w json"));
     }
     let outcome = match verb {
-        Subcommand::Archive(verb) => archive::run(&flags, verb).await,
-        Subcommand::Verb(Verb::Get(args)) => get::read(&flags, args, passed.source).await,
         // These take long on a large store, so the default does not limit them.
-        Subcommand::Verb(verb @ (Verb::Compaction(_) | Verb::Snapshot { .. })) if passed.has_timeout => {
-            let outcome = tokio::time::timeout(flags.command_timeout, verbs::run(&flags, verb)).await;
+        Subcommand::Compaction(_) | Subcommand::Snapshot { .. } if has_timeout => {
+            let outcome = tokio::time::timeout(flags.command_timeout, subcommand::run(&flags, verb)).await;
             outcome.unwrap_or_else(|_| Err(Failure::deadline()))
         }
-        Subcommand::Verb(verb) => verbs::run(&flags, verb).await,
+        _ => subcommand::run(&flags, verb).await,
     };
     match outcome {
         Ok(()) => Ok(()),
@@ -220,7 +201,7 @@ mod tests {
     #[test]
     fn flags_may_repeat_and_stand_before_the_subcommand() {
         let line = b"--endpoints a --user put --limit -1 --prefix -w json get k --limit=2 --endpoints b,c -w fields --prefix";
-        let Cli { flags, verb: Subcommand::Verb(Verb::Get(get)) } = parse(line).unwrap() else {
+        let Cli { flags, verb: Subcommand::Get(get::Get { args: get, .. }) } = parse(line).unwrap() else {
             panic!("it is a get")
         };
         assert_eq!(flags.endpoints, ["a", "b", "c"]);
@@ -231,7 +212,7 @@ mod tests {
         assert!(nested.flags.hex);
         assert!(matches!(
             nested.verb,
-            Subcommand::Verb(Verb::Lease { verb: lease::Verb::Timetolive { keys: true, .. } })
+            Subcommand::Lease { verb: lease::Verb::Timetolive { keys: true, .. } }
         ));
         assert_eq!(parse(b"--nope get k").unwrap_err().kind(), ErrorKind::UnknownArgument);
         assert_eq!(parse(b"nope get k").unwrap_err().kind(), ErrorKind::InvalidSubcommand);
@@ -239,12 +220,10 @@ mod tests {
 
     #[test]
     fn keys_values_and_commands_may_hold_any_bytes() {
-        let Subcommand::Verb(Verb::Put(args)) = parse(b"put k\xff \xc3").unwrap().verb else {
-            panic!("it is a put")
-        };
+        let Subcommand::Put(args) = parse(b"put k\xff \xc3").unwrap().verb else { panic!("it is a put") };
         let request = put::request(args, false).unwrap();
         assert_eq!((&request.key[..], &request.value[..]), (&b"k\xff"[..], &b"\xc3"[..]));
-        let Subcommand::Verb(Verb::Get(args)) = parse(b"get --prefix k\xfe").unwrap().verb else {
+        let Subcommand::Get(get::Get { args, .. }) = parse(b"get --prefix k\xfe").unwrap().verb else {
             panic!("it is a get")
         };
         assert_eq!(get::request(args).unwrap().range_end, &b"k\xff"[..]);

@@ -1,19 +1,18 @@
-//! Defines and dispatches the subcommands.
-
-use clap::Subcommand;
+//! The released subcommands, which `Subcommand` succeeds.
 
 use crate::failure::Failure;
 use crate::flags::Flags;
+use crate::subcommand::{self, Subcommand};
 use crate::{
-    Cli, alarm, auth, bench, check, compaction, completion, defrag, del, diff, downgrade, elect, endpoint,
-    get, go_flags, hashkv, history, inspect, lease, lock, member, mirror, move_leader, offline, put, role,
-    snapshot, top, txn, user, verify, version, watch,
+    alarm, auth, bench, check, compaction, completion, defrag, del, diff, downgrade, elect, endpoint, get,
+    hashkv, history, inspect, lease, lock, member, mirror, move_leader, offline, put, role, snapshot, top,
+    txn, user, verify, watch,
 };
 
-#[derive(Debug, Subcommand)]
+#[derive(Debug, clap::Subcommand)]
 pub enum Verb {
     /// Read a key, a range or a prefix
-    #[command(arg = get::stream_flag(), arg = get::at::flag())]
+    #[command(arg = clap::arg!(--stream).hide(true))]
     Get(get::Args),
     /// Write a key
     Put(put::Args),
@@ -116,37 +115,38 @@ pub enum Verb {
 }
 
 pub async fn run(flags: &Flags, verb: Verb) -> Result<(), Failure> {
-    match verb {
-        Verb::Get(args) => get::run(flags, args).await,
-        Verb::Put(args) => put::run(flags, args).await,
-        Verb::Del(args) => del::run(flags, args).await,
-        Verb::Txn(args) => txn::run(flags, args).await,
-        Verb::Watch(args) => watch::run(flags, args).await,
-        Verb::Lease { verb } => lease::run(flags, verb).await,
-        Verb::Lock(args) => lock::run(flags, args).await,
-        Verb::Elect(args) => elect::run(flags, args).await,
-        Verb::Compaction(args) => compaction::run(flags, args).await,
-        Verb::MakeMirror(args) => mirror::run(flags, args).await,
-        Verb::Member { verb } => member::run(flags, verb).await,
-        Verb::MoveLeader(args) => move_leader::run(flags, args).await,
-        Verb::Endpoint { args, verb } => endpoint::run(flags, args, verb).await,
-        Verb::Alarm { verb } => alarm::run(flags, verb).await,
-        Verb::Defrag(args) => defrag::run(flags, args).await,
-        Verb::Downgrade { verb } => downgrade::run(flags, verb).await,
-        Verb::Auth { verb } => auth::run(flags, verb).await,
-        Verb::User { verb } => user::run(flags, verb).await,
-        Verb::Role { verb } => role::run(flags, verb).await,
-        Verb::Check { verb } => check::run(flags, verb).await,
-        Verb::History(args) => history::run(flags, args).await,
-        Verb::Diff(args) => diff::run(flags, args).await,
-        Verb::Top(args) => top::run(flags, args).await,
-        Verb::Inspect(args) => inspect::run(flags, &args),
-        Verb::Verify(args) => verify::run(flags, args).await,
-        Verb::Hashkv(args) => hashkv::run(flags, &args),
-        Verb::Migrate(args) => offline::migrate(&args),
-        Verb::Snapshot { verb } => snapshot::run(flags, verb).await,
-        Verb::Bench { common, verb } => bench::run(flags, common, verb).await,
-        Verb::Completion(args) => completion::run(go_flags::command::<Cli>(), &args),
-        Verb::Version => version::run(),
-    }
+    let subcommand = match verb {
+        Verb::Get(args) => Subcommand::Get(args.into()),
+        Verb::Put(args) => Subcommand::Put(args),
+        Verb::Del(args) => Subcommand::Del(args),
+        Verb::Txn(args) => Subcommand::Txn(args),
+        Verb::Watch(args) => Subcommand::Watch(args),
+        Verb::Lease { verb } => Subcommand::Lease { verb },
+        Verb::Lock(args) => Subcommand::Lock(args),
+        Verb::Elect(args) => Subcommand::Elect(args),
+        Verb::Compaction(args) => Subcommand::Compaction(args),
+        Verb::MakeMirror(args) => Subcommand::MakeMirror(args),
+        Verb::Member { verb } => Subcommand::Member { verb },
+        Verb::MoveLeader(args) => Subcommand::MoveLeader(args),
+        Verb::Endpoint { args, verb } => Subcommand::Endpoint { args, verb },
+        Verb::Alarm { verb } => Subcommand::Alarm { verb },
+        Verb::Defrag(args) => Subcommand::Defrag(args),
+        Verb::Downgrade { verb } => Subcommand::Downgrade { verb },
+        Verb::Auth { verb } => Subcommand::Auth { verb },
+        Verb::User { verb } => Subcommand::User { verb },
+        Verb::Role { verb } => Subcommand::Role { verb },
+        Verb::Check { verb } => Subcommand::Check { verb },
+        Verb::History(args) => Subcommand::History(args),
+        Verb::Diff(args) => Subcommand::Diff(args),
+        Verb::Top(args) => Subcommand::Top(args),
+        Verb::Inspect(args) => Subcommand::Inspect(args),
+        Verb::Verify(args) => Subcommand::Verify(args),
+        Verb::Hashkv(args) => Subcommand::Hashkv(args),
+        Verb::Migrate(args) => Subcommand::Migrate(args),
+        Verb::Snapshot { verb } => Subcommand::Snapshot { verb },
+        Verb::Bench { common, verb } => Subcommand::Bench { common, verb },
+        Verb::Completion(args) => Subcommand::Completion(args),
+        Verb::Version => Subcommand::Version,
+    };
+    subcommand::run(flags, subcommand).await
 }

@@ -7,15 +7,6 @@ use crate::failure::Failure;
 use crate::flags::Flags;
 use crate::past::{self, Moment, Past};
 
-pub(crate) fn flag() -> clap::Arg {
-    clap::Arg::new("at")
-        .long("at")
-        .value_name("WHEN")
-        .value_parser(str::parse::<Moment>)
-        .conflicts_with_all(["rev", "stream", "consistency", "order", "sort_by", "min_create_rev", "max_create_rev", "min_mod_rev", "max_mod_rev"])
-        .help("Read the archive at this revision or time, such as 14:05 or \"10m ago\". The writers go to stderr")
-}
-
 pub(super) async fn read(
     flags: &Flags,
     connection: Connection,
