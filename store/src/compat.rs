@@ -4,6 +4,7 @@ pub(crate) mod calls;
 pub(crate) mod catch_up;
 mod commands;
 pub(crate) mod globals;
+pub(crate) mod snapshots;
 
 // They were released with these traits, which their private fields no longer imply.
 impl std::panic::UnwindSafe for crate::consensus::peers::Stamp {}

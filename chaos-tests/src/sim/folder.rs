@@ -22,8 +22,9 @@ use serde::{Deserialize, Serialize};
 
 use super::bug::Bug;
 use super::controllers;
-use super::run::{Experiment, Options};
+use super::run::Experiment;
 use super::sightings::Sightings;
+pub use crate::compat::sim::write;
 
 const NAME: &str = "sim";
 const RUN: &str = "run.json";
@@ -52,11 +53,6 @@ struct Facts {
     sabotage: Option<String>,
     replay: String,
     session: Session,
-}
-
-/// See [`Experiment::write`].
-pub fn write(runs: &Path, options: &Options, session: &Session) -> Result<PathBuf> {
-    Experiment::new(options).write(runs, session)
 }
 
 impl Experiment {

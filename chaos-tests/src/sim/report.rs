@@ -5,20 +5,11 @@ use anyhow::Result;
 
 use super::run::{Experiment, Faults, Options, Outcome};
 use super::trace::{CLIENTS, Event, WORLD};
+pub use crate::compat::sim::{failure, replay};
 
 /// Of one event.
 const COLUMN_WIDTH: usize = 34;
 const FINDINGS_SHOWN: usize = 3;
-
-/// See [`Experiment::failure`].
-pub fn failure(options: &Options, outcome: &Outcome, commit: &str) -> String {
-    Experiment::new(options).failure(outcome, commit)
-}
-
-/// One command that plays the same run.
-pub fn replay(options: &Options) -> String {
-    Experiment::new(options).replay()
-}
 
 impl Experiment {
     /// Describes a failed run. Plays it once more if it was played without its trace.
@@ -52,7 +43,7 @@ impl Experiment {
         Ok(if self.options.keep_trace { outcome.last.clone() } else { self.run_traced()?.last })
     }
 
-    pub(super) fn replay(&self) -> String {
+    pub(crate) fn replay(&self) -> String {
         let options = &self.options;
         let mut command = format!(
             "{} sim --seed {} --members {}",

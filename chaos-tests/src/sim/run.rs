@@ -20,6 +20,7 @@ use super::schedule::{self, Entry, Timed};
 use super::sightings::Sightings;
 use super::trace::{Event, Place};
 use super::world::World;
+pub use crate::compat::sim::{run, schedule_of};
 
 /// A new cluster serves within this.
 const FORM_MAX_MS: u64 = 6_000;
@@ -149,16 +150,6 @@ impl Experiment {
     pub(super) fn bug(&self) -> Option<Bug> {
         self.bug.or(self.options.sabotage.map(Bug::Sabotage))
     }
-}
-
-/// See [`Experiment::run`].
-pub fn run(options: &Options) -> Result<Outcome> {
-    Experiment::new(options).run()
-}
-
-/// The part of [`Experiment::schedule`] that [`Timed`] can express.
-pub fn schedule_of(options: &Options) -> Vec<Timed> {
-    schedule::only_timed(Experiment::new(options).schedule())
 }
 
 fn play(experiment: &Experiment) -> Result<Outcome> {

@@ -7,6 +7,7 @@ use rand::{RngExt, SeedableRng};
 
 pub use super::network::Closed;
 use super::trace::{Place, name};
+pub use crate::compat::sim::generate;
 
 /// Faults strike in this part of a run.
 pub const FIRST_MS: u64 = 2_500;
@@ -114,12 +115,7 @@ impl From<Timed> for Entry {
     }
 }
 
-/// The faults of a seed that [`Fault`] can express.
-pub fn generate(seed: u64, members: usize) -> Vec<Timed> {
-    only_timed(entries(seed, members))
-}
-
-pub(super) fn only_timed(entries: Vec<Entry>) -> Vec<Timed> {
+pub(crate) fn only_timed(entries: Vec<Entry>) -> Vec<Timed> {
     let timed = |Entry { at_ms, for_ms, action }| match action {
         Action::Fault(fault) => Some(Timed { at_ms, for_ms, fault }),
         Action::ClosePort { .. } | Action::LoseDisk { .. } => None,
@@ -128,7 +124,7 @@ pub(super) fn only_timed(entries: Vec<Entry>) -> Vec<Timed> {
 }
 
 /// The whole schedule of a seed.
-pub(super) fn entries(seed: u64, members: usize) -> Vec<Entry> {
+pub(crate) fn entries(seed: u64, members: usize) -> Vec<Entry> {
     let mut random = SmallRng::seed_from_u64(seed ^ 0x5eed_fa17);
     let count = random.random_range(FAULTS);
     let faults: Vec<Timed> = (0..count)

@@ -2,12 +2,8 @@
 
 use anyhow::{Result, bail};
 
-use super::run::{Experiment, Faults, Options, Outcome};
-
-/// See [`Experiment::shrink`].
-pub fn shrink(options: &Options, property: &str) -> Result<(Vec<usize>, Outcome)> {
-    Experiment::new(options).shrink(property)
-}
+use super::run::{Experiment, Faults, Outcome};
+pub use crate::compat::sim::shrink;
 
 impl Experiment {
     /// The faults that are left, by their place in the whole schedule, and the run with these.

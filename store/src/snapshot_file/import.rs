@@ -10,6 +10,7 @@ use super::{BoltFile, FileError, copied, records};
 use crate::archive;
 use crate::backend::{Backend, Column, WriteBatch};
 use crate::cluster::level;
+pub use crate::compat::snapshots::import;
 use crate::mvcc::codec::{self, Kind, Meta, Record};
 use crate::mvcc::load;
 use crate::revision::Revision;
@@ -24,10 +25,6 @@ pub type KeyFilter<'a> = &'a dyn Fn(&[u8]) -> bool;
 pub struct Imported {
     pub revision: i64,
     pub changes: u64,
-}
-
-pub fn import(file: &BoltFile, backend: &dyn Backend) -> Result<Imported, FileError> {
-    import_without(file, backend, &|_| false)
 }
 
 /// Skips every version of the keys that `is_left_out` names. They still count in [`Imported`].

@@ -18,6 +18,7 @@ use prost::Message;
 use super::import::{self, Imported, KeyFilter};
 use super::{BoltFile, FileError, seal};
 use crate::backend::{Backend, BackendError, Column, RocksBackend, WriteBatch};
+pub use crate::compat::snapshots::restore;
 use crate::config::{self, ConfigError, Url};
 use crate::consensus::MemberNode;
 use crate::consensus::log_store;
@@ -74,10 +75,6 @@ impl From<BackendError> for RestoreError {
     fn from(error: BackendError) -> Self {
         RestoreError::File(error.into())
     }
-}
-
-pub fn restore(options: &Options) -> Result<Restored, RestoreError> {
-    restore_without(options, &|_| false)
 }
 
 /// Restores everything but the keys that `is_left_out` names. Their revisions still count.

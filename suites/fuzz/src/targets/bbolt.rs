@@ -33,7 +33,7 @@ pub(super) fn check(input: &[u8]) {
     FILE.write_all_at(&bytes, 0).expect("write the temporary file");
     if read_all().is_ok() {
         let file = snapshot_file::BoltFile::of(handle()).expect("it was just read");
-        let _ = (import::import(&file, &MemoryBackend::new()), hash::of(&file, 0));
+        let _ = (import::import_without(&file, &MemoryBackend::new(), &|_| false), hash::of(&file, 0));
     }
 }
 
