@@ -10,10 +10,13 @@
 //! | both | the kernel, except for a pause; the next [`holder::recover`] ends that and removes the idle rules |
 
 mod cgroup;
+mod compat;
 mod dns;
 mod fill;
 pub mod holder;
 mod job;
+#[doc(hidden)]
+pub mod link_shape;
 pub mod namespace;
 mod netem;
 mod network;
@@ -22,9 +25,9 @@ mod pressure;
 mod process;
 mod queue;
 mod rules;
-pub mod shape;
 mod suspend;
 pub mod unattended;
 
 pub use balsa_base::client_faults as client;
+pub use compat::shape;
 pub use job::{Action, Effect, Evidence, Job, Process, SPARED_CLIENT_PORTS, Traffic, percent};

@@ -9,6 +9,7 @@ pub mod authority;
 mod binary;
 pub mod clock;
 pub mod cluster;
+mod compat;
 pub mod disk;
 pub mod faults;
 pub mod gateway;

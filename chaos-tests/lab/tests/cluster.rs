@@ -15,7 +15,7 @@ use balsa_chaos_engine::report::verdict::{Demands, Ending};
 use balsa_chaos_engine::report::{self, Verdict};
 use balsa_lab::Target;
 use balsa_lab::cluster::sabotage::Sabotage;
-use balsa_lab::cluster::{self, ClusterScenario};
+use balsa_lab::cluster::scenario::KubeScenario;
 use balsa_lab::scenario::find;
 use balsa_lab::scenario::run::Options;
 use balsa_lab::topology::Role;
@@ -23,7 +23,7 @@ use clap::ValueEnum;
 
 #[test]
 fn a_short_run_of_a_cluster_ends_well() {
-    let scenario = ClusterScenario::parse(&find("cluster-smoke").unwrap()).unwrap();
+    let scenario = KubeScenario::parse(&find("cluster-smoke").unwrap()).unwrap();
     let history = run_once(&scenario);
     let verdict = Verdict::judge(&history, &Demands::default());
     assert_eq!(verdict.ending, Ending::Ok, "{}", verdict.text());
@@ -65,7 +65,7 @@ fn every_property_of_clusters_notices_the_bug_that_is_made_for_it() {
     let wanted: BTreeSet<_> = OF_CLUSTERS.into_iter().chain(["survives", "writes_resume"]).collect();
     assert_eq!(noticed_by, wanted, "each property has a bug, and each bug a property");
 
-    let mut scenario = ClusterScenario::parse(SABOTAGED).unwrap();
+    let mut scenario = KubeScenario::parse(SABOTAGED).unwrap();
     scenario.sabotage = every.to_vec();
     let demands = Demands { writes_resume_within: scenario.writes_resume_within, ..Demands::default() };
     let verdict = Verdict::judge(&run_once(&scenario), &demands);
@@ -73,7 +73,7 @@ fn every_property_of_clusters_notices_the_bug_that_is_made_for_it() {
     assert!(unnoticed.is_empty(), "not noticed: {unnoticed:?}\n{}", verdict.text());
 }
 
-fn run_once(scenario: &ClusterScenario) -> History {
+fn run_once(scenario: &KubeScenario) -> History {
     let runs = tempfile::tempdir().expect("a temporary folder");
     let options = Options {
         older: None,
@@ -83,5 +83,5 @@ fn run_once(scenario: &ClusterScenario) -> History {
         folder: report::make_folder(runs.path(), &scenario.name, 1).expect("a folder in a fresh one"),
         progress: |line| eprintln!("{line}"),
     };
-    cluster::run::run(scenario, &options).expect("the run itself goes well")
+    scenario.run(&options).expect("the run itself goes well")
 }

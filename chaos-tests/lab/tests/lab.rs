@@ -15,9 +15,8 @@ use balsa_chaos_engine::report::{self, Verdict};
 use balsa_lab::Target;
 use balsa_lab::disk::{ForgetfulDisk, Metadata, Survivors, Trouble};
 use balsa_lab::grid::{Cell, PATIENCE, SlowStore};
-use balsa_lab::scenario::extras::Extras;
-use balsa_lab::scenario::run::{Options, run_with};
-use balsa_lab::scenario::{Scenario, find};
+use balsa_lab::scenario::run::Options;
+use balsa_lab::scenario::{StoreScenario, find};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 
@@ -25,7 +24,7 @@ use rand::rngs::StdRng;
 #[test]
 fn a_short_run_ends_well_and_a_planted_violation_is_found() {
     let runs = tempfile::tempdir().unwrap();
-    let scenario = Scenario::parse(&find("smoke").unwrap()).unwrap();
+    let scenario = StoreScenario::parse(&find("smoke").unwrap()).unwrap();
     let mut history = run_once(&scenario, runs.path());
     let verdict = judge(&scenario, &history);
     assert_eq!(verdict.ending, Ending::Ok, "{}", verdict.text());
@@ -61,7 +60,7 @@ fn a_delay_slows_every_write_until_it_is_healed() {
     /// The scenario's latency less its jitter.
     const LEAST_DELAY_US: u64 = 150_000;
     let runs = tempfile::tempdir().unwrap();
-    let scenario = Scenario::parse(&find("slow-network").unwrap()).unwrap();
+    let scenario = StoreScenario::parse(&find("slow-network").unwrap()).unwrap();
     let history = run_once(&scenario, runs.path());
     let verdict = judge(&scenario, &history);
     assert_eq!(verdict.ending, Ending::Ok, "{}", verdict.text());
@@ -88,7 +87,7 @@ fn a_delay_slows_every_write_until_it_is_healed() {
 fn ends_well(name: &str) -> Verdict {
     let runs = tempfile::tempdir().expect("a temporary folder");
     let scenario =
-        Scenario::parse(&find(name).expect("it is in the library")).expect("the library is understood");
+        StoreScenario::parse(&find(name).expect("it is in the library")).expect("the library is understood");
     let history = run_once(&scenario, runs.path());
     let verdict = judge(&scenario, &history);
     assert_eq!(verdict.ending, Ending::Ok, "{}", verdict.text());
@@ -97,7 +96,7 @@ fn ends_well(name: &str) -> Verdict {
     verdict
 }
 
-fn run_once(scenario: &Scenario, runs: &Path) -> History {
+fn run_once(scenario: &StoreScenario, runs: &Path) -> History {
     let folder = report::make_folder(runs, &scenario.name, 1).expect("a folder in a fresh one");
     let options = Options {
         target: Target::Balsa,
@@ -107,11 +106,10 @@ fn run_once(scenario: &Scenario, runs: &Path) -> History {
         folder,
         progress: |line| eprintln!("{line}"),
     };
-    let extras = find(&scenario.name).and_then(|text| Extras::parse(&text)).expect("it is in the library");
-    run_with(scenario, &extras, &options).expect("the run itself goes well")
+    scenario.run(&options).expect("the run itself goes well")
 }
 
-fn judge(scenario: &Scenario, history: &History) -> Verdict {
+fn judge(scenario: &StoreScenario, history: &History) -> Verdict {
     let properties = scenario.properties.clone();
     Verdict::judge(history, &Demands { properties, writes_resume_within: scenario.writes_resume_within })
 }

@@ -16,10 +16,9 @@ use balsa_chaos_engine::report::verdict::Demands;
 use balsa_chaos_engine::report::{self, Heading, Verdict};
 use balsa_chaos_tests::sim::folder as simulated;
 use balsa_lab::cluster::sabotage::Sabotage;
-use balsa_lab::cluster::{self, ClusterScenario};
-use balsa_lab::scenario::extras::Extras;
-use balsa_lab::scenario::run::{INTERRUPTED, Options, run_with, version, watch_for_interruption};
-use balsa_lab::scenario::{Scenario, command, find, library};
+use balsa_lab::cluster::scenario::KubeScenario;
+use balsa_lab::scenario::run::{INTERRUPTED, Options, version, watch_for_interruption};
+use balsa_lab::scenario::{StoreScenario, command, find, library};
 use balsa_lab::{Target, duration};
 use clap::{Parser, Subcommand, ValueEnum};
 use serde::{Deserialize, Serialize};
@@ -88,16 +87,16 @@ struct Facts {
 
 /// A scenario of either kind.
 enum Any {
-    Store(Scenario),
-    Cluster(ClusterScenario),
+    Store(StoreScenario),
+    Cluster(KubeScenario),
 }
 
 impl Any {
     fn parse(text: &str) -> Result<Self> {
-        if ClusterScenario::is_one(text) {
-            ClusterScenario::parse(text).map(Self::Cluster)
+        if KubeScenario::is_one(text) {
+            KubeScenario::parse(text).map(Self::Cluster)
         } else {
-            Scenario::parse(text).map(Self::Store)
+            StoreScenario::parse(text).map(Self::Store)
         }
     }
 
@@ -228,10 +227,9 @@ fn run_one(lab: &Lab, name: &str, scenario: &Any, text: &str, seed: u64) -> Resu
         folder: folder.clone(),
         progress: |line| eprintln!("  {line}"),
     };
-    let extras = Extras::parse(text)?;
     let history = match scenario {
-        Any::Store(scenario) => run_with(scenario, &extras, &options)?,
-        Any::Cluster(scenario) => cluster::run::run_with(scenario, &extras, &options)?,
+        Any::Store(scenario) => scenario.run(&options)?,
+        Any::Cluster(scenario) => scenario.run(&options)?,
     };
     let verdict = judge(scenario, &history, &facts, &folder)?;
     for bug in scenario.bugs() {

@@ -4,13 +4,13 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use balsa_faults::shape::Shape;
+use balsa_faults::link_shape::LinkShape;
 use balsa_faults::{Action, Effect, Traffic};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 
 use super::machine_fault::{Harm, MachineFault};
-use super::spec::faults::{ApiFault, FaultEntry, LinkShape, Peers, Verb};
+use super::spec::faults::{ApiFault, FaultEntry, Peers, Verb};
 use super::spec::one_of::OneOf;
 use super::strike::Task;
 use super::targets::Targets;
@@ -97,27 +97,24 @@ fn check_pod_shape(verb: &Verb) -> Result<()> {
     } else {
         verb.links().and_then(|links| links.shape)
     };
-    let fits = |given: LinkShape| {
-        given.closed_port.is_none() && matches!(given.shape, Shape::Full | Shape::OneWay | Shape::Deaf)
-    };
+    let fits = |given: LinkShape| matches!(given, LinkShape::Full | LinkShape::OneWay | LinkShape::Deaf);
     ensure!(shape.is_none_or(fits), "that shape is for machines");
     Ok(())
 }
 
 /// Returns the work of a node for each selected pod.
 fn task(verb: &Verb) -> Result<Option<Task>> {
-    let shape_or = |usual, given: &Option<LinkShape>| given.map_or(usual, |given| given.shape);
     let action = match verb {
         Verb::Delete { .. } | Verb::MoveLeader(_) | Verb::Silence(_) => return Ok(None),
         Verb::Api(api) => return Ok(api.kills().then_some(Task::Kill {})),
         Verb::Kill { .. } => return Ok(Some(Task::Kill {})),
         Verb::Pause { .. } => Action::Pause {},
         Verb::Partition { peers, links, .. } => {
-            network(shape_or(Shape::Full, &links.shape), peers, Effect::Drop { share: 1.0 })
+            network(links.shape.unwrap_or(LinkShape::Full), peers, Effect::Drop { share: 1.0 })
         }
         Verb::Loss { peers, links, packets, .. } => {
             let share = packets.context("give `packets`, such as 20%")?.0;
-            network(shape_or(Shape::OneWay, &links.shape), peers, Effect::Drop { share })
+            network(links.shape.unwrap_or(LinkShape::OneWay), peers, Effect::Drop { share })
         }
         Verb::Delay { peers, links, latency, jitter, .. } => {
             let latency = latency.context("give `latency`, such as 200ms")?.0;
@@ -127,14 +124,14 @@ fn task(verb: &Verb) -> Result<Option<Task>> {
                 "a packet can be delayed by {:?} at most",
                 limits::LATENCY
             );
-            network(shape_or(Shape::OneWay, &links.shape), peers, Effect::Delay { latency, jitter })
+            network(links.shape.unwrap_or(LinkShape::OneWay), peers, Effect::Delay { latency, jitter })
         }
         Verb::Bandwidth { peers, shape, rate, .. } => {
             let bytes_per_second = rate.context("give `rate`, such as 1Mbit/s")?.0;
-            network(shape_or(Shape::OneWay, shape), peers, Effect::Limit { bytes_per_second })
+            network(shape.unwrap_or(LinkShape::OneWay), peers, Effect::Limit { bytes_per_second })
         }
         Verb::DnsFailure { domains, .. } => {
-            network(Shape::Deaf, &Peers::default(), Effect::FailDns { names: domains.clone() })
+            network(LinkShape::Deaf, &Peers::default(), Effect::FailDns { names: domains.clone() })
         }
         Verb::Cpu { workers, load, .. } => {
             let workers = workers.map_or(1, NonZeroU32::get);
@@ -149,10 +146,10 @@ fn task(verb: &Verb) -> Result<Option<Task>> {
     Ok(Some(Task::Hold(action)))
 }
 
-fn network(shape: Shape, peers: &Peers, effect: Effect) -> Action {
+fn network(shape: LinkShape, peers: &Peers, effect: Effect) -> Action {
     let traffic = Traffic {
-        incoming: shape != Shape::OneWay,
-        outgoing: shape != Shape::Deaf,
+        incoming: shape != LinkShape::OneWay,
+        outgoing: shape != LinkShape::Deaf,
         peers: peers.addresses.as_ref().map(|all| all.iter().map(|range| range.0).collect()),
         ..Traffic::default()
     };

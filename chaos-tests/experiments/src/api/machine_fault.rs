@@ -1,7 +1,7 @@
 //! The faults of machines and components. They have a `target`, as in the lab's scenarios.
 
 use anyhow::{Result, ensure};
-use balsa_faults::shape::{Shape, partition_effect};
+use balsa_faults::link_shape::LinkShape;
 use balsa_faults::{Action, Effect};
 
 use super::spec::faults::Verb;
@@ -28,8 +28,7 @@ pub enum Harm {
 }
 
 pub struct Links {
-    pub shape: Shape,
-    pub is_peer_port: bool,
+    pub shape: LinkShape,
     pub effect: Effect,
 }
 
@@ -80,12 +79,10 @@ impl MachineFault {
 impl Links {
     fn parse(verb: &Verb, effect: Effect) -> Result<Self> {
         let is_partition = matches!(verb, Verb::Partition { .. });
-        let given = verb.links().and_then(|links| links.shape);
-        let port = given.and_then(|given| given.closed_port);
-        ensure!(is_partition || port.is_none(), "a shape that closes a port is only for a partition");
-        let (usual, effect) =
-            if is_partition { (Shape::Full, partition_effect(port)) } else { (Shape::OneWay, effect) };
-        Ok(Self { shape: given.map_or(usual, |given| given.shape), is_peer_port: port.is_some(), effect })
+        let usual = if is_partition { LinkShape::Full } else { LinkShape::OneWay };
+        let shape = verb.links().and_then(|links| links.shape).unwrap_or(usual);
+        ensure!(is_partition || !shape.is_peer_port(), "a shape that closes a port is only for a partition");
+        Ok(Self { shape, effect: if is_partition { shape.partition_effect() } else { effect } })
     }
 }
 

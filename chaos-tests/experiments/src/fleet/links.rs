@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Result, ensure};
-use balsa_faults::shape::{Shape, cuts};
+use balsa_faults::link_shape::{LinkShape, cuts};
 use balsa_faults::{Action, Traffic};
 use ipnet::IpNet;
 
@@ -19,7 +19,7 @@ impl Fleet {
         peers: Option<Vec<&'a Machine>>,
     ) -> Result<()> {
         let (incoming, outgoing) =
-            (links.shape != Shape::OneWay, matches!(links.shape, Shape::Full | Shape::OneWay));
+            (links.shape != LinkShape::OneWay, matches!(links.shape, LinkShape::Full | LinkShape::OneWay));
         let spared = Vec::from_iter(BTreeSet::from_iter(
             self.machines.iter().map(|machine| machine.store_client_port),
         ));
@@ -32,7 +32,7 @@ impl Fleet {
                 peers: Some(IpNet::aggregate(
                     &others.iter().flat_map(|other| other.addresses.clone()).collect(),
                 )),
-                port: links.is_peer_port.then_some(machine.store_peer_port),
+                port: links.shape.is_peer_port().then_some(machine.store_peer_port),
                 spared: spared.clone(),
                 senders: Vec::new(),
             };
@@ -60,14 +60,14 @@ impl Fleet {
         links: &Links,
         peers: Option<Vec<&'a Machine>>,
     ) -> Result<Vec<(&'a Machine, Vec<&'a Machine>)>> {
-        if !matches!(links.shape, Shape::Ring | Shape::Bridge) {
+        if !matches!(links.shape, LinkShape::Ring | LinkShape::Bridge) {
             let peers =
                 peers.unwrap_or_else(|| self.machines.iter().filter(|machine| !blow.has(machine)).collect());
-            let port = if links.is_peer_port { "the peer port of " } else { "" };
+            let port = if links.shape.is_peer_port() { "the peer port of " } else { "" };
             blow.what = format!(
                 "{port}{} {} {}",
                 blow.what,
-                if links.shape == Shape::OneWay { "to" } else { "from" },
+                if links.shape == LinkShape::OneWay { "to" } else { "from" },
                 names(&peers)
             );
             return Ok(blow.victims.iter().map(|victim| (*victim, peers.clone())).collect());
@@ -77,7 +77,7 @@ impl Fleet {
         let aside = members.iter().position(|member| blow.has(member));
         ensure!(aside.is_some(), "the target of a ring or a bridge must have a store member");
         let cuts = cuts(links.shape, &Vec::from_iter(0..members.len()), aside.as_slice());
-        blow.what = match aside.filter(|_| links.shape == Shape::Bridge) {
+        blow.what = match aside.filter(|_| links.shape == LinkShape::Bridge) {
             Some(bridge) => format!("{} with the bridge {}", names(&members), members[bridge].name),
             None => format!("{} as a ring", names(&members)),
         };

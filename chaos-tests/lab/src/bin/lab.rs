@@ -8,12 +8,11 @@ use anyhow::{Context, Result};
 use balsa_lab::Condition;
 use balsa_lab::cluster::{KubeCluster, balancer, init, state};
 use balsa_lab::disk::{Metadata, server};
-use balsa_lab::faults::degrade::Degrade;
-use balsa_lab::faults::disk_loss::DiskLossVerb;
+use balsa_lab::faults::spec::FaultSpec;
 use balsa_lab::faults::{self, Arena};
 use balsa_lab::scenario::Disk;
 use balsa_lab::topology::{Kind, Topology};
-use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{Parser, Subcommand};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 
@@ -51,7 +50,7 @@ enum Verb {
     Status,
     /// Inject a fault into machines or components
     #[command(subcommand)]
-    Fault(Fault),
+    Fault(FaultSpec),
     /// Undo all faults
     Heal,
     /// Stop the cluster and remove its files
@@ -70,20 +69,8 @@ enum Verb {
     Hold { job: PathBuf },
 }
 
-#[derive(Subcommand)]
-enum Fault {
-    #[command(flatten)]
-    Plain(faults::Verb),
-    #[command(flatten)]
-    Degrade(Degrade),
-    #[command(flatten)]
-    DiskLoss(DiskLossVerb),
-}
-
 fn main() -> ExitCode {
-    let matches = Arguments::command().get_matches();
-    let arguments = Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
-    match run(arguments, shape_name(&matches)) {
+    match run(Arguments::parse()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("lab: {error:#}");
@@ -92,13 +79,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// The value of `--shape` as it was typed, for [`faults::Fault::with_shape`].
-fn shape_name(matches: &ArgMatches) -> Option<&str> {
-    let (_, fault) = matches.subcommand_matches("fault")?.subcommand()?;
-    fault.try_get_raw("shape").ok()??.next()?.to_str()
-}
-
-fn run(Arguments { folder, verb }: Arguments, shape: Option<&str>) -> Result<()> {
+fn run(Arguments { folder, verb }: Arguments) -> Result<()> {
     match verb {
         Verb::Up { topology, members, workers, disk } => {
             let workers = workers.unwrap_or(u8::from(topology != Kind::Store));
@@ -113,7 +94,7 @@ fn run(Arguments { folder, verb }: Arguments, shape: Option<&str>) -> Result<()>
             Ok(())
         }),
         Verb::Fault(fault) => {
-            let number = state::with(&folder, |cluster| aim(cluster, &fault, shape))?;
+            let number = state::with(&folder, |cluster| aim(cluster, &fault))?;
             // Written down by now, so that `heal` undoes also what is interrupted.
             state::with(&folder, |cluster| faults::carry_out(cluster, number))
         }
@@ -130,20 +111,8 @@ fn run(Arguments { folder, verb }: Arguments, shape: Option<&str>) -> Result<()>
     }
 }
 
-fn aim(cluster: &mut KubeCluster, verb: &Fault, shape: Option<&str>) -> Result<u64> {
-    let (verb, degrade, loss) = match verb {
-        Fault::Plain(verb) => (verb.clone(), None, None),
-        Fault::Degrade(degrade) => (degrade.partition(), Some(degrade), None),
-        Fault::DiskLoss(verb) => {
-            let (verb, loss) = verb.clone().split();
-            (verb, None, Some(loss))
-        }
-    };
-    let fault = verb
-        .aim(cluster, &mut StdRng::from_rng(&mut rand::rng()))?
-        .with_shape(shape, cluster)
-        .degraded(degrade)
-        .with_disk_loss(loss);
+fn aim(cluster: &mut KubeCluster, spec: &FaultSpec) -> Result<u64> {
+    let fault = spec.aim(cluster, &mut StdRng::from_rng(&mut rand::rng()))?;
     println!("{}", fault.what(cluster));
     Ok(faults::note(cluster, fault))
 }

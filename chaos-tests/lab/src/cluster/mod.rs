@@ -35,4 +35,5 @@ pub mod tools;
 pub mod unit;
 
 pub use kube_cluster::{KubeCluster, Setup};
-pub use scenario::ClusterScenario;
+
+pub use crate::compat::cluster::ClusterScenario;

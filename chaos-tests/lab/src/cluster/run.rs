@@ -15,9 +15,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::kube_cluster::{KubeCluster, Setup};
 use super::sabotage::Sabotage;
-use super::scenario::{ClusterScenario, Workload};
+use super::scenario::{KubeScenario, Workload};
 use super::{finish, processes};
-use crate::scenario::extras::Extras;
+pub use crate::compat::cluster::{run, run_with};
 use crate::scenario::finish::deaths;
 use crate::scenario::run::Options;
 use crate::scenario::strikes::Strikes;
@@ -35,50 +35,47 @@ const LOOK_EVERY: Duration = Duration::from_millis(250);
 const STOP_MAX: Duration = Duration::from_secs(60);
 
 struct Run<'a> {
-    scenario: &'a ClusterScenario,
+    scenario: &'a KubeScenario,
     options: &'a Options,
     gateway: Gateway,
     cluster: KubeCluster,
     context: ApiContext,
 }
 
-/// [`run_with`] no extras: the shapes `port_refused` and `port_dropped` act as `deaf`.
-pub fn run(scenario: &ClusterScenario, options: &Options) -> Result<History> {
-    run_with(scenario, &Extras::default(), options)
-}
-
-/// Runs to the end and returns what was seen; the history is in the folder as well.
-pub fn run_with(scenario: &ClusterScenario, extras: &Extras, options: &Options) -> Result<History> {
-    sweep::sweep()?;
-    // Both kube-rs and others may have chosen already; the first choice stands.
-    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
-    let data = sweep::temp_dir().context("make a data directory")?;
-    let setup = Setup {
-        topology: scenario.topology(),
-        data: data.path().to_owned(),
-        folder: options.folder.canonicalize().context("find the run's folder")?,
-        disk: scenario.disk,
-        store: options.target.clone(),
-        images: Vec::new(),
-    };
-    let mut cluster = KubeCluster::start(setup, Network::create()?)?;
-    cluster.wait_ready(START_MAX)?;
-    prepare(scenario, &cluster)?;
-    let (recorder, collected) = Recorder::start(options.folder.join("history.jsonl"))?;
-    let context = ApiContext {
-        kubeconfig: kubeconfig(&cluster.kubeconfig())?,
-        recorder,
-        timeout: scenario.request_timeout,
-        seed: options.seed,
-        stop: CancellationToken::new(),
-        tampering: Sabotage::on_the_way(&scenario.sabotage),
-    };
-    let gateway = Gateway::on(cluster.clients_host().context("the lab's clients have a host")?)?;
-    Run { scenario, options, gateway, cluster, context }.go(extras, collected)
+impl KubeScenario {
+    /// Runs to the end and returns what was seen; the history is in the folder as well.
+    pub fn run(&self, options: &Options) -> Result<History> {
+        sweep::sweep()?;
+        // Both kube-rs and others may have chosen already; the first choice stands.
+        let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
+        let data = sweep::temp_dir().context("make a data directory")?;
+        let setup = Setup {
+            topology: self.topology(),
+            data: data.path().to_owned(),
+            folder: options.folder.canonicalize().context("find the run's folder")?,
+            disk: self.disk,
+            store: options.target.clone(),
+            images: Vec::new(),
+        };
+        let mut cluster = KubeCluster::start(setup, Network::create()?)?;
+        cluster.wait_ready(START_MAX)?;
+        prepare(self, &cluster)?;
+        let (recorder, collected) = Recorder::start(options.folder.join("history.jsonl"))?;
+        let context = ApiContext {
+            kubeconfig: kubeconfig(&cluster.kubeconfig())?,
+            recorder,
+            timeout: self.request_timeout,
+            seed: options.seed,
+            stop: CancellationToken::new(),
+            tampering: Sabotage::on_the_way(&self.sabotage),
+        };
+        let gateway = Gateway::on(cluster.clients_host().context("the lab's clients have a host")?)?;
+        Run { scenario: self, options, gateway, cluster, context }.go(collected)
+    }
 }
 
 /// What workloads want to find: their namespaces and, of pods, the Deployment.
-fn prepare(scenario: &ClusterScenario, cluster: &KubeCluster) -> Result<()> {
+fn prepare(scenario: &KubeScenario, cluster: &KubeCluster) -> Result<()> {
     for namespace in [kubernetes::NAMESPACE, pods::NAMESPACE] {
         let manifest = format!("apiVersion: v1\nkind: Namespace\nmetadata: {{ name: {namespace} }}\n");
         cluster.apply(&manifest)?;
@@ -99,16 +96,16 @@ fn kubeconfig(path: &Path) -> Result<Kubeconfig> {
 }
 
 impl Run<'_> {
-    fn go(mut self, extras: &Extras, collected: Collected) -> Result<History> {
+    fn go(mut self, collected: Collected) -> Result<History> {
         let mut clients = self.start_workloads();
         for sabotage in &self.scenario.sabotage {
             sabotage.while_clients_work(&mut self.cluster, &self.context)?;
         }
         let length = self.options.duration.unwrap_or(self.scenario.duration);
-        let mut strikes = Strikes::new(self.context.recorder.clone(), self.options.seed).with_extras(extras);
+        let mut strikes = Strikes::new(self.context.recorder.clone(), self.options.seed);
         let (recorder, faults) = (&self.context.recorder, &self.scenario.faults);
         let mut looked: Option<Instant> = None;
-        let struck = strikes.run(&mut self.cluster, faults, length, self.options, |cluster| {
+        let struck = strikes.play(&mut self.cluster, faults, length, self.options, |cluster| {
             if looked.is_none_or(|looked| looked.elapsed() >= LOOK_EVERY) {
                 look(cluster, recorder);
                 looked = Some(Instant::now());

@@ -8,22 +8,24 @@ use balsa_workloads::duration;
 use serde::Deserialize;
 
 use super::sabotage::Sabotage;
-use crate::scenario::{Disk, Plan};
+pub use crate::compat::cluster::ClusterScenario;
+use crate::scenario::{Disk, FaultPlan};
 use crate::topology::{Kind, Topology};
 use crate::workloads::kubernetes::Kubernetes;
 use crate::workloads::pods::Pods;
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct ClusterScenario {
+#[doc(hidden)]
+pub struct KubeScenario {
     pub name: String,
     /// What it is for, in a sentence or two.
     pub about: String,
-    topology: Kind,
+    pub topology: Kind,
     #[serde(default = "three")]
-    members: u8,
+    pub members: u8,
     #[serde(default = "one")]
-    workers: u8,
+    pub workers: u8,
     /// Of the members of the store.
     #[serde(default)]
     pub disk: Disk,
@@ -34,7 +36,7 @@ pub struct ClusterScenario {
     pub request_timeout: Duration,
     pub workloads: Vec<Workload>,
     #[serde(default, deserialize_with = "crate::scenario::notation::plans")]
-    pub faults: Vec<Plan>,
+    pub faults: Vec<FaultPlan>,
     /// Those that have something to say about the workloads, if left out.
     #[serde(default)]
     pub properties: Vec<Property>,
@@ -56,7 +58,7 @@ pub enum Workload {
     Pods(Pods),
 }
 
-impl ClusterScenario {
+impl KubeScenario {
     /// Whether a scenario's text is of this kind: it says which topology.
     pub fn is_one(text: &str) -> bool {
         text.lines().any(|line| line.starts_with("topology:"))
@@ -126,10 +128,10 @@ faults:
 
     #[test]
     fn a_small_scenario_is_understood() {
-        assert!(ClusterScenario::is_one(SMALL));
-        let scenario = ClusterScenario::parse(SMALL).unwrap();
+        assert!(KubeScenario::is_one(SMALL));
+        let scenario = KubeScenario::parse(SMALL).unwrap();
         assert_eq!(scenario.topology(), Topology { kind: Kind::External, members: 3, workers: 1 });
-        let sabotaged = ClusterScenario::parse(&format!("{SMALL}sabotage: [object-lost]\n")).unwrap();
+        let sabotaged = KubeScenario::parse(&format!("{SMALL}sabotage: [object-lost]\n")).unwrap();
         assert_eq!(sabotaged.sabotage, [Sabotage::ObjectLost]);
     }
 
@@ -145,7 +147,7 @@ faults:
             ("kind: kubernetes, clients: 2", "kind: pods}\nworkers: 0\nmembers: 3 # {", "pods need"),
         ] {
             let text = SMALL.replacen(from, to, 1);
-            let error = format!("{:#}", ClusterScenario::parse(&text).unwrap_err());
+            let error = format!("{:#}", KubeScenario::parse(&text).unwrap_err());
             assert!(error.contains(expected), "{to}: {error}");
         }
     }

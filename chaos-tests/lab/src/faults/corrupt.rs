@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::disk_loss::DiskLoss;
 use super::kill::{kill_all, start_stopped};
-use super::{Act, Arena, Fault, Part, part_names};
+use super::{Act, Arena, Part, part_names};
 use crate::Condition;
 
 /// Flipped bytes, in a row, as a bad sector would do it.
@@ -46,6 +46,10 @@ impl Corrupt {
         Self { members, seed, damages: Vec::new(), loss: None }
     }
 
+    pub(super) fn losing(members: Vec<usize>, loss: DiskLoss) -> Self {
+        Self { loss: Some(loss), ..Self::new(members, 0) }
+    }
+
     fn damage(&mut self, member: usize, folder: &Path, random: &mut StdRng) -> Result<()> {
         let mut files = Vec::new();
         collect(folder, &mut files)?;
@@ -71,15 +75,6 @@ impl Damage {
                 .with_context(|| format!("give {} its bytes back", self.file.display()))?;
         }
         Ok(())
-    }
-}
-
-impl Fault {
-    /// Turns a corruption into a loss of the same members' data.
-    #[doc(hidden)]
-    pub fn with_disk_loss(self, loss: Option<DiskLoss>) -> Self {
-        let Self::Corrupt(corrupt) = self else { return self };
-        Self::Corrupt(Corrupt { loss, ..corrupt })
     }
 }
 

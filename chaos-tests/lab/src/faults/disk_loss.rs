@@ -1,6 +1,4 @@
 //! `disk_rollback` and `disk_wipe`: a member returns without data that it had acknowledged, and nobody tells its cluster.
-//!
-//! [`Verb`] is released and exhaustive, so each is a `corrupt` with another effect.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -8,10 +6,9 @@ use std::process::Command;
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 
+use super::Arena;
 use super::kill::{kill_all, start_stopped};
 use super::member_replace::wipe;
-use super::verb::{TARGET_HELP, target};
-use super::{Arena, Target, Verb};
 use crate::process;
 
 const COPY: &str = "older";
@@ -21,29 +18,6 @@ const COPY: &str = "older";
 pub enum DiskLoss {
     DiskRollback,
     DiskWipe,
-}
-
-#[derive(Clone, Debug, clap::Subcommand)]
-pub enum DiskLossVerb {
-    /// Copy a store member's data; `heal` restarts the member on that copy
-    DiskRollback {
-        #[arg(value_parser = target, help = TARGET_HELP)]
-        target: Target,
-    },
-    /// Stop a store member and delete its data; `heal` starts it under its old name
-    DiskWipe {
-        #[arg(value_parser = target, help = TARGET_HELP)]
-        target: Target,
-    },
-}
-
-impl DiskLossVerb {
-    pub fn split(self) -> (Verb, DiskLoss) {
-        match self {
-            Self::DiskRollback { target } => (Verb::Corrupt { target }, DiskLoss::DiskRollback),
-            Self::DiskWipe { target } => (Verb::Corrupt { target }, DiskLoss::DiskWipe),
-        }
-    }
 }
 
 impl DiskLoss {

@@ -7,7 +7,8 @@ use anyhow::Result;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 
-use super::{Arena, Fault, Part, Struck, Verb, heal, strike, undo};
+use super::spec::FaultSpec;
+use super::{Arena, Fault, Part, Struck, heal, strike, undo};
 use crate::disk::{Survivors, Trouble};
 use crate::membership::Membership;
 use crate::topology::Role;
@@ -42,7 +43,7 @@ impl Told {
 
     /// A verb as a line of a scenario says it.
     fn aim(&self, line: &str) -> Result<Fault> {
-        let verb: Verb = serde_saphyr::from_str(line).unwrap();
+        let verb: FaultSpec = serde_saphyr::from_str(line).unwrap();
         verb.aim(self, &mut StdRng::seed_from_u64(1))
     }
 
@@ -257,4 +258,13 @@ fn what_goes_on_can_be_written_down_and_undone_by_another() {
     told.strike("{verb: clock_step, target: w1, seconds: 60}");
     let text = serde_json::to_string(&told.struck).unwrap();
     assert_eq!(serde_json::from_str::<Struck>(&text).unwrap(), told.struck, "{text}");
+}
+
+#[test]
+fn the_port_shapes_close_only_the_peer_port() {
+    let arena = Told::new();
+    let what =
+        |shape| arena.aim(&format!("{{verb: partition, target: m1, shape: {shape}}}")).unwrap().what(&arena);
+    assert_eq!(what("port_refused"), "the peer port of m1 refuses connections");
+    assert_eq!(what("port_dropped"), "packets to the peer port of m1 are dropped");
 }

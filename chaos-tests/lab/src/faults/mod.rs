@@ -1,6 +1,6 @@
 //! Injects faults and undoes them, with one file for each kind.
 //!
-//! A [`Verb`] is what a scenario or a command line says; [`Verb::aim`] chooses its victims at the time of the fault and gives
+//! A `FaultSpec` is what a scenario or a command line says; its `aim` chooses its victims at the time of the fault and gives
 //! a [`Fault`], which is plain data. [`strike`] and [`undo`] do it to an [`Arena`]: a store alone or a whole cluster.
 //! Undoing after a panic needs no code here: what a fault changes lives in the arena's namespaces, processes and disks, and
 //! goes away with them. Nothing outside of them is ever touched.
@@ -9,9 +9,7 @@ pub mod arena;
 pub mod certificate_expiry;
 pub mod clock_step;
 pub mod corrupt;
-pub mod degrade;
-#[doc(hidden)]
-pub mod disk_loss;
+mod disk_loss;
 pub mod disk_trouble;
 #[cfg(test)]
 pub(crate) mod faults_test;
@@ -22,10 +20,11 @@ pub mod move_leader;
 pub mod partition;
 pub mod pause;
 pub mod power;
+#[doc(hidden)]
+pub mod spec;
 pub mod struck;
 pub mod target;
 pub mod upgrade;
-pub mod verb;
 
 use std::collections::BTreeSet;
 
@@ -46,7 +45,9 @@ use power::Power;
 pub use struck::{Struck, carry_out, heal, note, strike, undo};
 pub use target::Target;
 use upgrade::Upgrade;
-pub use verb::Verb;
+
+pub use crate::compat::verb::Verb;
+pub use crate::compat::{degrade, verb};
 
 /// A fault that knows its victims.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -8,25 +8,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
-pub use balsa_faults::shape::Shape;
-use balsa_faults::shape::{ClosedPort, cuts, partition_effect};
+use balsa_faults::link_shape::{LinkShape, cuts};
 use balsa_faults::{Effect, Job, Traffic};
 use serde::{Deserialize, Serialize};
 
-use super::degrade::Degrade;
-use super::{Act, Arena, Fault, links, machine_names};
+use super::{Act, Arena, links, machine_names};
+pub use crate::compat::partition::Shape;
 use crate::member::PEER_PORT;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Partition {
-    shape: Shape,
-    aside: Vec<usize>,
+    shape: LinkShape,
+    pub(crate) aside: Vec<usize>,
     /// Those between which packets are dropped.
     among: Vec<usize>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    port: Option<ClosedPort>,
     /// It replaces the drop of all packets.
-    effect: Option<Effect>,
+    pub(crate) effect: Option<Effect>,
     /// Tells its rules from those of other faults.
     #[serde(default)]
     id: u32,
@@ -34,12 +31,16 @@ pub struct Partition {
 
 impl Partition {
     /// `aside` are machines.
-    pub fn new(shape: Shape, arena: &dyn Arena, aside: Vec<usize>) -> Self {
+    pub(crate) fn of(shape: LinkShape, effect: Option<Effect>, arena: &dyn Arena, aside: Vec<usize>) -> Self {
         let among = match shape {
-            Shape::Full | Shape::OneWay | Shape::Deaf => (0..arena.machine_names().len()).collect(),
-            Shape::Ring | Shape::Bridge => member_machines(arena),
+            LinkShape::Full | LinkShape::OneWay | LinkShape::Deaf => {
+                (0..arena.machine_names().len()).collect()
+            }
+            LinkShape::Ring | LinkShape::Bridge | LinkShape::PortRefused | LinkShape::PortDropped => {
+                member_machines(arena)
+            }
         };
-        Self { shape, aside, among, port: None, effect: None, id: rand::random() }
+        Self { shape, aside, among, effect, id: rand::random() }
     }
 
     /// One for each machine at which packets are struck.
@@ -51,10 +52,14 @@ impl Partition {
                 .or_default()
                 .push(u64::from_str_radix(&arena.host(from).hardware_address()?.replace(':', ""), 16)?);
         }
-        let effect = self.effect.clone().unwrap_or(partition_effect(self.port));
+        let effect = self.effect.clone().unwrap_or(self.shape.partition_effect());
         let job = |(to, senders): (usize, _)| {
-            let traffic =
-                Traffic { incoming: true, senders, port: self.port.map(|_| PEER_PORT), ..Traffic::default() };
+            let traffic = Traffic {
+                incoming: true,
+                senders,
+                port: self.shape.is_peer_port().then_some(PEER_PORT),
+                ..Traffic::default()
+            };
             links::job(u64::from(self.id) << 8 | to as u64, arena.host(to), traffic, effect.clone())
         };
         Ok(arrivals.into_iter().map(job).collect())
@@ -66,30 +71,15 @@ impl Partition {
     }
 }
 
-impl Fault {
-    /// Applies the name by which a partition's shape was given: `port_refused` and `port_dropped` narrow it to the peer port.
-    pub fn with_shape(self, name: Option<&str>, arena: &dyn Arena) -> Self {
-        let Some(port) = name.and_then(ClosedPort::of_shape) else { return self };
-        let Self::Partition(partition) = self else { return self };
-        Self::Partition(Partition { port: Some(port), among: member_machines(arena), ..partition })
-    }
-
-    /// Turns a partition into loss or delay on the same links.
-    pub fn degraded(self, degrade: Option<&Degrade>) -> Self {
-        let Self::Partition(partition) = self else { return self };
-        Self::Partition(Partition { effect: degrade.map(Degrade::effect), ..partition })
-    }
-}
-
 impl Act for Partition {
     fn what(&self, arena: &dyn Arena) -> String {
         let aside = machine_names(arena, self.aside.iter().copied());
         let way = match self.shape {
-            Shape::Full => "from and to",
-            Shape::OneWay => "from",
-            Shape::Deaf => "to",
-            Shape::Ring => "across the ring of",
-            Shape::Bridge => "between the halves around",
+            LinkShape::Full => "from and to",
+            LinkShape::OneWay => "from",
+            LinkShape::Deaf | LinkShape::PortRefused | LinkShape::PortDropped => "to",
+            LinkShape::Ring => "across the ring of",
+            LinkShape::Bridge => "between the halves around",
         };
         match self.effect {
             Some(Effect::Delay { latency, .. }) => {
@@ -101,15 +91,13 @@ impl Act for Partition {
             _ => {}
         }
         match self.shape {
-            Shape::Full => format!("cut {aside} off from the others"),
-            Shape::OneWay => format!("{aside} is not heard by the others"),
-            Shape::Deaf => match self.port {
-                None => format!("{aside} does not hear the others"),
-                Some(ClosedPort::Refused) => format!("the peer port of {aside} refuses connections"),
-                Some(ClosedPort::Dropped) => format!("packets to the peer port of {aside} are dropped"),
-            },
-            Shape::Ring => "members hear only their neighbours on a ring".to_owned(),
-            Shape::Bridge => {
+            LinkShape::Full => format!("cut {aside} off from the others"),
+            LinkShape::OneWay => format!("{aside} is not heard by the others"),
+            LinkShape::Deaf => format!("{aside} does not hear the others"),
+            LinkShape::PortRefused => format!("the peer port of {aside} refuses connections"),
+            LinkShape::PortDropped => format!("packets to the peer port of {aside} are dropped"),
+            LinkShape::Ring => "members hear only their neighbours on a ring".to_owned(),
+            LinkShape::Bridge => {
                 format!("two halves that only {} hears", machine_names(arena, self.aside.first().copied()))
             }
         }
@@ -121,8 +109,12 @@ impl Act for Partition {
 
     fn machines(&self, _: &dyn Arena) -> BTreeSet<usize> {
         match self.shape {
-            Shape::Full | Shape::OneWay | Shape::Deaf => self.aside.iter().copied().collect(),
-            Shape::Ring | Shape::Bridge => {
+            LinkShape::Full
+            | LinkShape::OneWay
+            | LinkShape::Deaf
+            | LinkShape::PortRefused
+            | LinkShape::PortDropped => self.aside.iter().copied().collect(),
+            LinkShape::Ring | LinkShape::Bridge => {
                 self.cuts().into_iter().flat_map(|(from, to)| [from, to]).collect()
             }
         }

@@ -4,7 +4,6 @@
 //! `chaos-tests/scenarios/`. An unknown word in one is an error. [`schedule`] turns it into a list of times, [`strikes`]
 //! strikes at them, [`run`] does the whole.
 
-pub mod extras;
 pub mod finish;
 pub(crate) mod notation;
 pub mod run;
@@ -21,14 +20,17 @@ use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 
 use crate::Release;
+pub use crate::compat::extras;
+pub use crate::compat::scenario::{Plan, Scenario};
 use crate::disk::Metadata;
-use crate::faults::Verb;
+use crate::faults::spec::FaultSpec;
 use crate::topology::{Kind, Topology};
 use crate::workloads::Workload;
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Scenario {
+#[doc(hidden)]
+pub struct StoreScenario {
     pub name: String,
     /// What it is for, in a sentence or two.
     pub about: String,
@@ -49,7 +51,7 @@ pub struct Scenario {
     pub request_timeout: Duration,
     pub workloads: Vec<Workload>,
     #[serde(default, deserialize_with = "crate::scenario::notation::plans")]
-    pub faults: Vec<Plan>,
+    pub faults: Vec<FaultPlan>,
     /// Those that have something to say about the workloads, if left out.
     #[serde(default)]
     pub properties: Vec<Property>,
@@ -84,7 +86,8 @@ impl Disk {
 
 /// When a fault strikes.
 #[derive(Clone, Debug, Deserialize)]
-pub struct Plan {
+#[doc(hidden)]
+pub struct FaultPlan {
     /// Once, at this time.
     #[serde(default, deserialize_with = "duration::optional")]
     pub at: Option<Duration>,
@@ -96,10 +99,10 @@ pub struct Plan {
     pub lasts: Duration,
     /// What: the words that are left belong to the verb, which refuses those that it does not know.
     #[serde(flatten)]
-    pub verb: Verb,
+    pub verb: FaultSpec,
 }
 
-impl Plan {
+impl FaultPlan {
     /// Whether it can be where members store on `disk`, and strikes something of `topology` within `length`.
     pub fn check(&self, disk: Disk, topology: &Topology, length: Duration) -> Result<()> {
         let verb = self.verb.name();
@@ -122,7 +125,7 @@ impl Plan {
     }
 }
 
-impl Scenario {
+impl StoreScenario {
     pub fn parse(text: &str) -> Result<Self> {
         let scenario: Self = serde_saphyr::from_str(text).context("the scenario is not understood")?;
         scenario.validate()?;
@@ -194,9 +197,8 @@ fn one_second() -> Duration {
 
 #[cfg(test)]
 mod tests {
-    use super::extras::Extras;
     use super::*;
-    use crate::cluster::ClusterScenario;
+    use crate::cluster::scenario::KubeScenario;
 
     const SMALL: &str = "
 name: small
@@ -210,7 +212,7 @@ faults:
 
     #[test]
     fn a_small_scenario_is_understood() {
-        let scenario = Scenario::parse(SMALL).unwrap();
+        let scenario = StoreScenario::parse(SMALL).unwrap();
         assert_eq!(scenario.members, 3);
         assert_eq!(scenario.faults[0].verb.name(), "partition");
     }
@@ -224,7 +226,7 @@ faults:
             ("kind: register", "kind: rigester"),
         ] {
             let text = SMALL.replacen(from, to, 1);
-            let error = format!("{:#}", Scenario::parse(&text).unwrap_err());
+            let error = format!("{:#}", StoreScenario::parse(&text).unwrap_err());
             assert!(error.contains("unknown") || error.contains("missing"), "{to}: {error}");
         }
     }
@@ -242,10 +244,10 @@ faults:
             ("at: 1s", "every: 1m", "would begin after 60s"),
         ] {
             let text = SMALL.replacen(from, to, 1);
-            let error = format!("{:#}", Scenario::parse(&text).unwrap_err());
+            let error = format!("{:#}", StoreScenario::parse(&text).unwrap_err());
             assert!(error.contains(expected), "{to}: {error}");
         }
-        let shorter = Scenario::parse(SMALL).unwrap().lasting(Duration::from_millis(500));
+        let shorter = StoreScenario::parse(SMALL).unwrap().lasting(Duration::from_millis(500));
         assert!(format!("{:#}", shorter.unwrap_err()).contains("would begin after 1s"));
     }
 
@@ -254,10 +256,9 @@ faults:
         for entry in std::fs::read_dir(library()).unwrap() {
             let path = entry.unwrap().path();
             let text = std::fs::read_to_string(&path).unwrap();
-            Extras::parse(&text).unwrap();
-            let name = match ClusterScenario::is_one(&text) {
-                true => ClusterScenario::parse(&text).map(|scenario| scenario.name),
-                false => Scenario::parse(&text).map(|scenario| scenario.name),
+            let name = match KubeScenario::is_one(&text) {
+                true => KubeScenario::parse(&text).map(|scenario| scenario.name),
+                false => StoreScenario::parse(&text).map(|scenario| scenario.name),
             };
             let name = name.unwrap_or_else(|error| panic!("{}: {error:#}", path.display()));
             assert_eq!(Some(name.as_str()), path.file_stem().unwrap().to_str());

@@ -4,56 +4,26 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
 
-use super::Plan;
-use crate::faults::degrade::Degrade;
-use crate::faults::disk_loss::DiskLoss;
+use super::FaultPlan;
 
 /// Experiments give these no duration. systemd restarts a killed Balsa after 5 s.
 const USUAL_LENGTHS: [(&str, &str); 2] = [("kill", "5s"), ("move_leader", "1s")];
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(try_from = "Map<String, Value>")]
-pub struct Entry {
-    plan: Plan,
-    pub verb: String,
-    pub shape: Option<String>,
-    pub degrade: Option<Degrade>,
-    pub disk_loss: Option<DiskLoss>,
-}
+struct Entry(FaultPlan);
 
 /// For `deserialize_with`.
-pub fn plans<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Plan>, D::Error> {
-    Ok(Vec::<Entry>::deserialize(deserializer)?.into_iter().map(|entry| entry.plan).collect())
+pub fn plans<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<FaultPlan>, D::Error> {
+    Ok(Vec::<Entry>::deserialize(deserializer)?.into_iter().map(|entry| entry.0).collect())
 }
 
 impl TryFrom<Map<String, Value>> for Entry {
     type Error = serde_json::Error;
 
     fn try_from(written: Map<String, Value>) -> Result<Self, Self::Error> {
-        let mut fields = if written.contains_key("verb") { written } else { flatten(written)? };
-        let [verb, shape] = ["verb", "shape"].map(|name| Some(fields.get(name)?.as_str()?.to_owned()));
-        let own: &[&str] = match verb.as_deref() {
-            Some("loss") => &["packets"],
-            Some("delay") => &["latency", "jitter"],
-            _ => &[],
-        };
-        let degrade = (!own.is_empty()).then(|| Degrade::deserialize(&fields)).transpose()?;
-        if degrade.is_some() {
-            fields.retain(|name, _| !own.contains(&name.as_str()));
-            fields.insert("verb".into(), "partition".into());
-            fields.entry("shape").or_insert("one_way".into());
-        }
-        let disk_loss = fields.get("verb").and_then(|verb| DiskLoss::deserialize(verb).ok());
-        if disk_loss.is_some() {
-            fields.insert("verb".into(), "corrupt".into());
-        }
-        Ok(Self {
-            plan: Plan::deserialize(fields)?,
-            verb: verb.unwrap_or_default(),
-            shape,
-            degrade,
-            disk_loss,
-        })
+        let fields = if written.contains_key("verb") { written } else { flatten(written)? };
+        FaultPlan::deserialize(fields).map(Self)
     }
 }
 

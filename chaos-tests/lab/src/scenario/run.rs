@@ -12,9 +12,9 @@ use anyhow::{Context, Result, ensure};
 use balsa_chaos_engine::history::{Collected, History, Recorder};
 use tokio_util::sync::CancellationToken;
 
-use super::extras::Extras;
 use super::strikes::Strikes;
-use super::{Scenario, finish};
+use super::{StoreScenario, finish};
+pub use crate::compat::scenario::{run, run_with};
 use crate::workloads::{self, Context as WorkloadContext};
 use crate::{Setup, StoreCluster, Target, process, sweep};
 
@@ -58,42 +58,39 @@ pub fn watch_for_interruption(what: &'static str) -> Result<()> {
 }
 
 struct Run<'a> {
-    scenario: &'a Scenario,
+    scenario: &'a StoreScenario,
     options: &'a Options,
     cluster: StoreCluster,
     recorder: Recorder,
 }
 
-/// [`run_with`] no extras: the shapes `port_refused` and `port_dropped` act as `deaf`, and `loss` and `delay` as partitions.
-pub fn run(scenario: &Scenario, options: &Options) -> Result<History> {
-    run_with(scenario, &Extras::default(), options)
-}
-
-/// Runs to the end and returns what was seen; the history is in the folder as well.
-pub fn run_with(scenario: &Scenario, extras: &Extras, options: &Options) -> Result<History> {
-    ensure!(
-        options.older.is_some() || !scenario.needs_older(),
-        "{} upgrades members from an older program: name it with --older-binary",
-        scenario.name
-    );
-    let data = sweep::temp_dir().context("make a data directory")?;
-    let mut cluster = StoreCluster::start(&Setup {
-        members: scenario.members,
-        target: &options.target,
-        older: options.older.as_deref(),
-        release: scenario.starts_with,
-        data: data.path(),
-        logs: &options.folder,
-        forgetful: scenario.disk.forgetful(),
-        tls: scenario.tls,
-    })?;
-    cluster.wait_serving(START_MAX)?;
-    let (recorder, collected) = Recorder::start(options.folder.join("history.jsonl"))?;
-    Run { scenario, options, cluster, recorder }.go(extras, collected)
+impl StoreScenario {
+    /// Runs to the end and returns what was seen; the history is in the folder as well.
+    pub fn run(&self, options: &Options) -> Result<History> {
+        ensure!(
+            options.older.is_some() || !self.needs_older(),
+            "{} upgrades members from an older program: name it with --older-binary",
+            self.name
+        );
+        let data = sweep::temp_dir().context("make a data directory")?;
+        let mut cluster = StoreCluster::start(&Setup {
+            members: self.members,
+            target: &options.target,
+            older: options.older.as_deref(),
+            release: self.starts_with,
+            data: data.path(),
+            logs: &options.folder,
+            forgetful: self.disk.forgetful(),
+            tls: self.tls,
+        })?;
+        cluster.wait_serving(START_MAX)?;
+        let (recorder, collected) = Recorder::start(options.folder.join("history.jsonl"))?;
+        Run { scenario: self, options, cluster, recorder }.go(collected)
+    }
 }
 
 impl Run<'_> {
-    fn go(mut self, extras: &Extras, collected: Collected) -> Result<History> {
+    fn go(mut self, collected: Collected) -> Result<History> {
         let stop = CancellationToken::new();
         let context = WorkloadContext {
             members: self.cluster.endpoints(),
@@ -105,9 +102,9 @@ impl Run<'_> {
         let plans = self.scenario.workloads.clone();
         let mut clients = self.cluster.gateway().run(async move { workloads::start(&plans, &context) });
         let length = self.options.duration.unwrap_or(self.scenario.duration);
-        let mut strikes = Strikes::new(self.recorder.clone(), self.options.seed).with_extras(extras);
+        let mut strikes = Strikes::new(self.recorder.clone(), self.options.seed);
         let faults = &self.scenario.faults;
-        let struck = strikes.run(&mut self.cluster, faults, length, self.options, |_| {});
+        let struck = strikes.play(&mut self.cluster, faults, length, self.options, |_| {});
         let healed = strikes.heal(&mut self.cluster);
         drop(strikes);
         std::thread::sleep(CALM);

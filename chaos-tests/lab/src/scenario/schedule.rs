@@ -8,7 +8,8 @@ use std::time::Duration;
 use rand::RngExt;
 use rand::rngs::StdRng;
 
-use super::Plan;
+use super::FaultPlan;
+pub use crate::compat::scenario::schedule;
 
 /// A step of a run. `fault` counts the faults of a run, `plan` is the line of the scenario that it comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,7 +21,7 @@ pub struct Step {
 }
 
 /// Steps in order of time; every fault that begins also ends, by the run's end at the latest.
-pub fn schedule(plans: &[Plan], length: Duration, random: &mut StdRng) -> Vec<Step> {
+pub(crate) fn steps_of(plans: &[FaultPlan], length: Duration, random: &mut StdRng) -> Vec<Step> {
     let mut steps = Vec::new();
     let mut fault = 0;
     for (number, plan) in plans.iter().enumerate() {
@@ -36,7 +37,7 @@ pub fn schedule(plans: &[Plan], length: Duration, random: &mut StdRng) -> Vec<St
 }
 
 /// A repeated fault begins up to a fifth of its distance early or late, so that it does not keep step with anything.
-fn beginnings(plan: &Plan, length: Duration, random: &mut StdRng) -> Vec<Duration> {
+fn beginnings(plan: &FaultPlan, length: Duration, random: &mut StdRng) -> Vec<Duration> {
     let times: Vec<Duration> = match (plan.at, plan.every) {
         (Some(at), _) => vec![at],
         (None, Some(every)) => {
@@ -56,7 +57,7 @@ mod tests {
     use rand::SeedableRng;
 
     use super::*;
-    use crate::scenario::Scenario;
+    use crate::scenario::StoreScenario;
 
     fn steps(seed: u64) -> Vec<Step> {
         let text = "
@@ -68,8 +69,8 @@ faults:
   - {at: 3s, for: 2s, verb: kill}
   - {every: 6s, for: 30s, verb: pause, target: leader}
 ";
-        let scenario = Scenario::parse(text).unwrap();
-        schedule(&scenario.faults, scenario.duration, &mut StdRng::seed_from_u64(seed))
+        let scenario = StoreScenario::parse(text).unwrap();
+        steps_of(&scenario.faults, scenario.duration, &mut StdRng::seed_from_u64(seed))
     }
 
     #[test]

@@ -10,11 +10,10 @@ use balsa_chaos_engine::history::{FaultRecord, Record, Recorder};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 
-use super::Plan;
-use super::extras::Extras;
+use super::FaultPlan;
 use super::finish::incident;
 use super::run::{INTERRUPTED, Options};
-use super::schedule::{Step, schedule};
+use super::schedule::{Step, steps_of};
 use crate::faults::{self, Arena, Fault};
 
 /// Between two looks at the clock.
@@ -35,29 +34,24 @@ pub struct Strikes {
     recorder: Recorder,
     random: StdRng,
     active: Vec<Active>,
-    extras: Extras,
 }
 
 impl Strikes {
     /// The same seed gives the same schedule and, as far as the clusters do alike, the same victims.
     pub fn new(recorder: Recorder, seed: u64) -> Self {
-        Self { recorder, random: StdRng::seed_from_u64(seed), active: Vec::new(), extras: Extras::default() }
-    }
-
-    pub(crate) fn with_extras(self, extras: &Extras) -> Self {
-        Self { extras: extras.clone(), ..self }
+        Self { recorder, random: StdRng::seed_from_u64(seed), active: Vec::new() }
     }
 
     /// The whole schedule of `length`, or up to an interruption. `look` is called at every tick.
-    pub fn run<A: Arena>(
+    pub(crate) fn play<A: Arena>(
         &mut self,
         arena: &mut A,
-        plans: &[Plan],
+        plans: &[FaultPlan],
         length: Duration,
         options: &Options,
         mut look: impl FnMut(&A),
     ) -> Result<()> {
-        let mut steps = schedule(plans, length, &mut self.random).into_iter().peekable();
+        let mut steps = steps_of(plans, length, &mut self.random).into_iter().peekable();
         let started = Instant::now();
         let mut next_line = LINE_EVERY;
         while started.elapsed() < length && !INTERRUPTED.load(Ordering::Relaxed) {
@@ -93,7 +87,7 @@ impl Strikes {
         result.and(faults::heal(arena))
     }
 
-    fn step(&mut self, arena: &mut dyn Arena, plans: &[Plan], step: Step) -> Result<()> {
+    fn step(&mut self, arena: &mut dyn Arena, plans: &[FaultPlan], step: Step) -> Result<()> {
         if !step.begins {
             return self.end(arena, step.fault);
         }
@@ -101,7 +95,6 @@ impl Strikes {
         let mut record = self.unstruck(verb.name(), step.plan);
         match verb.aim(arena, &mut self.random) {
             Ok(fault) => {
-                let fault = self.extras.apply(step.plan, fault, arena);
                 record.what = fault.what(arena);
                 record.members = fault.victims(arena);
                 match faults::strike(arena, fault.clone()).with_context(|| record.what.clone()) {
@@ -123,7 +116,7 @@ impl Strikes {
     fn unstruck(&self, verb: &str, plan: usize) -> FaultRecord {
         let now = self.recorder.now_us();
         FaultRecord {
-            verb: self.extras.verb(plan).unwrap_or(verb).to_owned(),
+            verb: verb.to_owned(),
             what: String::new(),
             members: Vec::new(),
             from_us: now,
@@ -184,7 +177,7 @@ mod tests {
     use super::*;
     use crate::Target;
     use crate::faults::faults_test::Told;
-    use crate::scenario::Scenario;
+    use crate::scenario::StoreScenario;
     use balsa_chaos_engine::properties::faults_struck;
 
     /// Otherwise a run in which the faults before it took too long says OK.
@@ -197,7 +190,7 @@ duration: 20ms
 workloads: [{kind: register}]
 faults: [{at: 19ms, for: 1ms, verb: kill}]
 ";
-        let Scenario { faults, duration, .. } = Scenario::parse(text).unwrap();
+        let StoreScenario { faults, duration, .. } = StoreScenario::parse(text).unwrap();
         let folder = tempfile::tempdir().unwrap();
         let (recorder, collected) = Recorder::start(folder.path().join("history.jsonl")).unwrap();
         let options = Options {
@@ -210,7 +203,7 @@ faults: [{at: 19ms, for: 1ms, verb: kill}]
         };
         // The second look at the clock is after the end.
         assert!(TICK >= duration);
-        Strikes::new(recorder, 1).run(&mut Told::new(), &faults, duration, &options, |_| {}).unwrap();
+        Strikes::new(recorder, 1).play(&mut Told::new(), &faults, duration, &options, |_| {}).unwrap();
         let history = collected.finish().unwrap();
         assert_eq!(
             faults_struck::check(&history).undecided,
@@ -227,7 +220,7 @@ duration: 9s
 workloads: [{kind: register}]
 faults: [{at: 1s, for: 3s, verb: kill, target: m1}, {at: 2s, for: 1s, verb: move_leader, target: m2}]
 ";
-        let plans = Scenario::parse(text).unwrap().faults;
+        let plans = StoreScenario::parse(text).unwrap().faults;
         let begin = |plan| Step { at: Duration::ZERO, begins: true, plan, fault: plan };
         let folder = tempfile::tempdir().unwrap();
         let (recorder, collected) = Recorder::start(folder.path().join("history.jsonl")).unwrap();

@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 use std::num::{NonZeroU32, NonZeroU64, NonZeroUsize};
 
 use balsa_base::client_faults::ClientEffect;
-use balsa_faults::shape::{ClosedPort, Shape};
+use balsa_faults::link_shape::LinkShape;
 use schemars::{Schema, SchemaGenerator, json_schema};
 use schemars_derive::JsonSchema;
 use serde::Deserialize;
-use serde_json::Value;
 
 use super::one_of::OneOf;
 use crate::api::units::{Bytes, BytesPerSecond, Range, Share, Span};
@@ -259,13 +258,6 @@ pub struct ApiFault {
     pub pods: Option<Labels>,
 }
 
-#[derive(Clone, Copy, Deserialize)]
-#[serde(try_from = "Value")]
-pub struct LinkShape {
-    pub shape: Shape,
-    pub closed_port: Option<ClosedPort>,
-}
-
 impl Verb {
     pub fn links(&self) -> Option<&Links> {
         let (Self::Partition { links, .. } | Self::Loss { links, .. } | Self::Delay { links, .. }) = self
@@ -286,17 +278,6 @@ impl Verb {
             return None;
         };
         Some(machines)
-    }
-}
-
-impl TryFrom<Value> for LinkShape {
-    type Error = serde_json::Error;
-
-    fn try_from(name: Value) -> Result<Self, Self::Error> {
-        Ok(Self {
-            shape: Shape::deserialize(&name)?,
-            closed_port: name.as_str().and_then(ClosedPort::of_shape),
-        })
     }
 }
 

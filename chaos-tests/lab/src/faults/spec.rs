@@ -1,8 +1,10 @@
-//! What a scenario's line or `./dev lab fault` says: a verb, its words, and a target that is chosen when it strikes.
+//! Describes a fault as a scenario or `./dev lab fault` gives it, and chooses its victims when it strikes.
 
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use balsa_faults::Effect;
+use balsa_faults::link_shape::LinkShape;
 use balsa_workloads::duration;
 use clap::Subcommand;
 use rand::RngExt;
@@ -12,11 +14,12 @@ use serde::Deserialize;
 use super::certificate_expiry::CertificateExpiry;
 use super::clock_step::ClockStep;
 use super::corrupt::Corrupt;
+use super::disk_loss::DiskLoss;
 use super::disk_trouble::DiskTrouble;
 use super::kill::Kill;
 use super::member_replace::MemberReplace;
 use super::move_leader::MoveLeader;
-use super::partition::{Partition, Shape};
+use super::partition::Partition;
 use super::pause::Pause;
 use super::power::{Loss, Power};
 use super::target::Chosen;
@@ -26,13 +29,13 @@ use crate::Release;
 use crate::disk::{Survivors, Trouble};
 use crate::topology::Role;
 
-pub(super) const TARGET_HELP: &str = "Machines such as m1,w1; a component such as m1/store; or leader, follower, one (a random store member), \
+pub(crate) const TARGET_HELP: &str = "Machines such as m1,w1; a component such as m1/store; or leader, follower, one (a random store member), \
     minority, majority, worker, apiserver or all";
 
 /// The first line of each is its help on the command line.
 #[derive(Clone, Debug, Deserialize, Subcommand)]
 #[serde(tag = "verb", rename_all = "snake_case", deny_unknown_fields)]
-pub enum Verb {
+pub enum FaultSpec {
     /// Partition the network between machines; clients still reach both sides
     Partition {
         #[serde(default)]
@@ -40,8 +43,8 @@ pub enum Verb {
         target: Target,
         /// Which traffic to block
         #[serde(default)]
-        #[arg(long, value_enum, default_value_t = Shape::Full)]
-        shape: Shape,
+        #[arg(long, value_enum, default_value_t = LinkShape::Full)]
+        shape: LinkShape,
     },
     /// Kill components with SIGKILL; containers keep running
     Kill {
@@ -144,9 +147,53 @@ pub enum Verb {
         #[arg(value_parser = target, help = TARGET_HELP)]
         target: Target,
     },
+    /// Drop a share of the packets between machines
+    Loss {
+        #[serde(default)]
+        #[arg(value_parser = target, help = TARGET_HELP)]
+        target: Target,
+        /// Which traffic to strike
+        #[serde(default = "one_way")]
+        #[arg(long, value_enum, default_value_t = one_way())]
+        shape: LinkShape,
+        /// The share to drop, in percent and with the sign
+        #[arg(long, value_parser = balsa_faults::percent)]
+        #[serde(deserialize_with = "percent")]
+        packets: f64,
+    },
+    /// Delay the packets between machines
+    Delay {
+        #[serde(default)]
+        #[arg(value_parser = target, help = TARGET_HELP)]
+        target: Target,
+        /// Which traffic to strike
+        #[serde(default = "one_way")]
+        #[arg(long, value_enum, default_value_t = one_way())]
+        shape: LinkShape,
+        /// Delay added to each packet
+        #[arg(long, value_parser = duration::parse)]
+        #[serde(deserialize_with = "duration::deserialize")]
+        latency: Duration,
+        /// The delay varies by up to this
+        #[arg(long, value_parser = duration::parse, default_value = "0ms")]
+        #[serde(default, deserialize_with = "duration::deserialize")]
+        jitter: Duration,
+    },
+    /// Copy a store member's data; `heal` restarts the member on that copy
+    DiskRollback {
+        #[serde(default)]
+        #[arg(value_parser = target, help = TARGET_HELP)]
+        target: Target,
+    },
+    /// Stop a store member and delete its data; `heal` starts it under its old name
+    DiskWipe {
+        #[serde(default)]
+        #[arg(value_parser = target, help = TARGET_HELP)]
+        target: Target,
+    },
 }
 
-impl Verb {
+impl FaultSpec {
     /// Chooses who it happens to, now.
     pub fn aim(&self, arena: &dyn Arena, random: &mut StdRng) -> Result<Fault> {
         let verb = self.name();
@@ -161,7 +208,15 @@ impl Verb {
         let mut choose = |target: &Target| target.resolve(arena, random);
         Ok(match self {
             Self::Partition { shape, target } => {
-                Fault::Partition(Partition::new(*shape, arena, choose(target)?.machines))
+                Fault::Partition(Partition::of(*shape, None, arena, choose(target)?.machines))
+            }
+            Self::Loss { target, shape, packets } => {
+                let effect = Effect::Drop { share: *packets };
+                Fault::Partition(Partition::of(*shape, Some(effect), arena, choose(target)?.machines))
+            }
+            Self::Delay { target, shape, latency, jitter } => {
+                let effect = Effect::Delay { latency: *latency, jitter: *jitter };
+                Fault::Partition(Partition::of(*shape, Some(effect), arena, choose(target)?.machines))
             }
             Self::Kill { target } => Fault::Kill(Kill { parts: choose(target)?.parts }),
             Self::Pause { target } => Fault::Pause(Pause { parts: choose(target)?.parts }),
@@ -190,6 +245,13 @@ impl Verb {
             Self::Corrupt { target } => {
                 let members = members(arena, &choose(target)?, verb)?;
                 Fault::Corrupt(Corrupt::new(members, random.random()))
+            }
+            Self::DiskRollback { target } => Fault::Corrupt(Corrupt::losing(
+                members(arena, &choose(target)?, verb)?,
+                DiskLoss::DiskRollback,
+            )),
+            Self::DiskWipe { target } => {
+                Fault::Corrupt(Corrupt::losing(members(arena, &choose(target)?, verb)?, DiskLoss::DiskWipe))
             }
             Self::ClockStep { target, seconds } => {
                 Fault::ClockStep(ClockStep { parts: choose(target)?.parts, seconds: *seconds })
@@ -237,6 +299,10 @@ impl Verb {
             Self::CertificateExpiry { .. } => "certificate_expiry",
             Self::Upgrade { .. } => "upgrade",
             Self::Downgrade { .. } => "downgrade",
+            Self::Loss { .. } => "loss",
+            Self::Delay { .. } => "delay",
+            Self::DiskRollback { .. } => "disk_rollback",
+            Self::DiskWipe { .. } => "disk_wipe",
         }
     }
 
@@ -257,6 +323,10 @@ impl Verb {
             | Self::MoveLeader { target }
             | Self::Upgrade { target }
             | Self::Downgrade { target }
+            | Self::Loss { target, .. }
+            | Self::Delay { target, .. }
+            | Self::DiskRollback { target }
+            | Self::DiskWipe { target }
             | Self::CertificateExpiry { target } => Some(target),
             Self::RestartAll {} => None,
         }
@@ -280,7 +350,11 @@ impl Verb {
             | Self::MoveLeader { .. }
             | Self::CertificateExpiry { .. }
             | Self::Upgrade { .. }
-            | Self::Downgrade { .. } => false,
+            | Self::Downgrade { .. }
+            | Self::Loss { .. }
+            | Self::Delay { .. }
+            | Self::DiskRollback { .. }
+            | Self::DiskWipe { .. } => false,
         }
     }
 
@@ -307,10 +381,19 @@ fn those(arena: &dyn Arena, chosen: &Chosen, wanted: impl Fn(&Part) -> bool) -> 
     chosen.parts.iter().copied().filter(|&part| wanted(&parts[part])).collect()
 }
 
-fn follower() -> Target {
+pub(crate) fn follower() -> Target {
     Target::Follower
 }
 
-pub(super) fn target(text: &str) -> Result<Target, String> {
+pub(crate) fn target(text: &str) -> Result<Target, String> {
     Target::try_from(text.to_owned())
+}
+
+fn one_way() -> LinkShape {
+    LinkShape::OneWay
+}
+
+pub(crate) fn percent<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<f64, D::Error> {
+    let value = serde_json::Value::deserialize(deserializer)?;
+    balsa_faults::percent(value.as_str().unwrap_or(&value.to_string())).map_err(serde::de::Error::custom)
 }

@@ -1,15 +1,16 @@
-//! `loss` and `delay`. [`super::Verb`] is released and exhaustive, so each is a partition with another effect.
+//! The released form of `loss` and `delay`, in which each is a partition with another effect.
 
 use std::time::Duration;
 
 use balsa_faults::Effect;
+use balsa_faults::shape::Shape;
 use balsa_workloads::duration;
 use clap::Subcommand;
 use serde::Deserialize;
 
-use super::partition::Shape;
-use super::verb::{TARGET_HELP, target};
-use super::{Target, Verb};
+use super::verb::Verb;
+use crate::faults::Target;
+use crate::faults::spec::{TARGET_HELP, percent, target};
 
 #[derive(Clone, Debug, Deserialize, Subcommand)]
 #[serde(tag = "verb", rename_all = "snake_case")]
@@ -63,9 +64,4 @@ impl Degrade {
             Self::Delay { latency, jitter, .. } => Effect::Delay { latency, jitter },
         }
     }
-}
-
-fn percent<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<f64, D::Error> {
-    let value = serde_json::Value::deserialize(deserializer)?;
-    balsa_faults::percent(value.as_str().unwrap_or(&value.to_string())).map_err(serde::de::Error::custom)
 }

@@ -1,0 +1,3 @@
+//! Keeps the Rust paths of earlier releases.
+
+pub mod shape;
