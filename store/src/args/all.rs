@@ -7,6 +7,8 @@ use crate::config::{CompactionPace, ConfigError, Settings};
 use crate::flags::environment;
 use crate::flags::later::{CheckFlags, CompactionFlags, DiscoveryFlags};
 
+const HEADING: &str = "Compaction and discovery";
+
 #[derive(Clone)]
 pub struct Flags {
     pub member: Args,
@@ -47,8 +49,11 @@ impl Flags {
 impl clap::Args for Flags {
     fn augment_args(command: Command) -> Command {
         let typed = DiscoveryFlags::augment_args(CompactionFlags::augment_args(Command::new("store")));
-        // `Args` declares these with their variables and older names, in order to refuse them.
         let command = typed.get_arguments().fold(Args::augment_args(command), |command, typed| {
+            if typed.get_long().is_some() {
+                return command.arg(typed.clone().help_heading(HEADING));
+            }
+            // `Args` declares the others with their variables and older names, in order to refuse them.
             command.mut_arg(typed.get_id(), |arg| {
                 arg.hide(false)
                     .hide_env_values(true)
@@ -57,7 +62,7 @@ impl clap::Args for Flags {
                     .value_parser(typed.get_value_parser().clone())
                     .value_names(typed.get_value_names().unwrap_or_default())
                     .help(typed.get_help().cloned().unwrap_or_default())
-                    .help_heading("Compaction and discovery")
+                    .help_heading(HEADING)
             })
         });
         CheckFlags::augment_args(command)
@@ -88,6 +93,7 @@ impl FromArgMatches for Flags {
 
 #[cfg(test)]
 mod tests {
+    use std::any::TypeId;
     use std::time::Duration;
 
     use super::*;
@@ -109,5 +115,22 @@ mod tests {
         assert_eq!(settings.compaction_pace.step_records, Some(7));
         assert_eq!(settings.compaction_pace.shortest_pause, Some(Duration::from_millis(1)));
         assert!(file::parse_as::<Flags>("compaction-batch-limit: many").is_err());
+    }
+
+    #[test]
+    fn a_file_takes_each_duration_in_nanoseconds() {
+        let command = <Flags as clap::Args>::augment_args(Command::new("store"));
+        let types = [TypeId::of::<Duration>(), TypeId::of::<Option<Duration>>()];
+        let durations = command
+            .get_arguments()
+            .filter(|arg| types.iter().any(|id| arg.get_value_parser().type_id() == *id));
+        let names = Vec::from_iter(durations.filter_map(clap::Arg::get_long));
+        assert!(names.contains(&"scrub-interval"));
+        for name in names {
+            assert!(
+                file::parse_as::<Flags>(&format!("{name}: 5000000000")).is_ok(),
+                "DURATIONS lacks {name}"
+            );
+        }
     }
 }

@@ -26,7 +26,7 @@ const IN_SECTIONS: [(&str, &str, &str); 5] = [
 ];
 
 /// Flags that hold a duration: a bare number is nanoseconds here.
-const DURATIONS: [&str; 18] = [
+const DURATIONS: [&str; 19] = [
     "backend-batch-interval",
     "compact-hash-check-time",
     "compaction-sleep-interval",
@@ -42,6 +42,7 @@ const DURATIONS: [&str; 18] = [
     "raft-read-timeout",
     "raft-write-timeout",
     "reconfig-settle-time",
+    "scrub-interval",
     "warning-apply-duration",
     "warning-unary-request-duration",
     "watch-progress-notify-interval",
