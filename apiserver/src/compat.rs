@@ -3,7 +3,7 @@
 pub(crate) mod cache;
 pub(crate) mod calls;
 pub(crate) mod conversion;
-mod direct;
+pub(crate) mod egress;
 pub(crate) mod encoding;
 mod plugin;
 pub(crate) mod rendering;
@@ -88,7 +88,7 @@ pub(crate) mod proxy {
 }
 
 pub(crate) mod registry {
-    pub use super::direct::compile;
+    pub use super::egress::compile;
     pub use crate::definitions::Keeper;
     pub use balsa_kinds::custom::termination::mark_terminating;
 }
