@@ -258,11 +258,11 @@ async fn run(verb: Verb) -> Result<ExitCode> {
         Verb::Apiserver(args) => {
             logging::init_kubernetes(&args.common.log);
             shutdown::on_signal(&shutdown)?;
-            let (config, standalone) = args.into_config()?;
+            let (config, standalone) = args.load()?;
             if alias::component().is_some() {
                 sandbox::envtest::run_apiserver(config, standalone, shutdown).await
             } else {
-                balsa_apiserver::run_standalone(config, standalone, when_ready(), shutdown)
+                balsa_apiserver::run_apiserver(config, standalone, when_ready(), shutdown)
                     .await
                     .map_err(Into::into)
             }

@@ -69,8 +69,9 @@ pub struct Config {
 }
 
 impl Args {
-    /// The server connects directly. Only [`crate::StandaloneArgs`] takes an egress configuration.
-    pub fn into_config(self) -> Result<Config, ConfigError> {
+    /// Loads the configuration of a server that uses no egress proxy.
+    #[doc(hidden)]
+    pub fn load_direct(self) -> Result<Config, ConfigError> {
         self.load(&Egress::default())
     }
 

@@ -69,5 +69,6 @@ pub use args::Args;
 pub use compat::{cel, custom, error, kinds, protobuf, schema, table, verbs, warnings};
 pub use config::Config;
 
-pub use run::{Error, run, run_standalone};
+pub use compat::egress::{run, run_standalone};
+pub use run::{Error, run_apiserver};
 pub use standalone::{Standalone, StandaloneArgs};

@@ -25,6 +25,7 @@ use crate::authz::ConfigFile as AuthzFile;
 use crate::backends::aggregated::Aggregated;
 use crate::bootstrap::{self, Facts};
 use crate::cache::{Cache, Reader, Reflector};
+pub use crate::compat::egress::{run, run_standalone};
 use crate::config::{Config, first_address, host_name};
 use crate::config_error::ConfigError;
 use crate::definitions::Keeper;
@@ -70,17 +71,8 @@ pub enum Error {
 ///
 /// The future is boxed so that this crate compiles it, and not every caller.
 #[inline(never)]
-pub fn run(
-    config: Config,
-    ready: oneshot::Sender<()>,
-    signal: CancellationToken,
-) -> BoxFuture<'static, Result<(), Error>> {
-    run_standalone(config, Standalone::default(), ready, signal)
-}
-
-/// Like [`run`], with the settings that only `balsa apiserver` has.
-#[inline(never)]
-pub fn run_standalone(
+#[doc(hidden)]
+pub fn run_apiserver(
     config: Config,
     standalone: Standalone,
     ready: oneshot::Sender<()>,

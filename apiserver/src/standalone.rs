@@ -58,12 +58,18 @@ pub struct StandaloneArgs {
 }
 
 impl StandaloneArgs {
-    pub fn into_config(self) -> Result<(Config, Standalone), ConfigError> {
+    #[doc(hidden)]
+    pub fn load(self) -> Result<(Config, Standalone), ConfigError> {
+        self.load_or(Egress::default())
+    }
+
+    /// `default_egress` applies if the flags name no file.
+    pub(crate) fn load_or(self, default_egress: Egress) -> Result<(Config, Standalone), ConfigError> {
         let [overrides, egress, ca, ip, port] = self.values;
         let overrides = Override::parse(&overrides.unwrap_or_default())?;
         let egress = match &egress {
             Some(path) => Egress::parse(&read(Path::new(path))?).map_err(|why| invalid(path, why))?,
-            None => Egress::default(),
+            None => default_egress,
         };
         let config = self.common.load(&egress)?;
         if ca.is_none() && ip.is_none() && port.is_none() {

@@ -34,7 +34,7 @@ fn build(directory: &std::path::Path, given: Option<Store>) -> SharedApi {
         "--bind-address=127.0.0.1".to_owned(),
         format!("--cert-dir={}", directory.display()),
     ];
-    let config = Cli::parse_from(words).args.into_config().expect("a configuration");
+    let config = Cli::parse_from(words).args.load_direct().expect("a configuration");
     let store = given.unwrap_or_else(|| Store::connect(&config.etcd).expect("an address"));
     crate::run::api(
         config,

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow};
 use balsa_apiserver::pki::Authority;
-use balsa_apiserver::{Config, Standalone, run_standalone};
+use balsa_apiserver::{Config, Standalone};
 use balsa_controllers::manager::ManagerConfig;
 use tokio_util::sync::CancellationToken;
 
@@ -40,10 +40,18 @@ pub async fn run_apiserver(
     shutdown: CancellationToken,
 ) -> Result<()> {
     let Some(controllers) = requested_controllers(&mut config).context(controllers::VARIABLE)? else {
-        return Ok(run_standalone(config, standalone, crate::host::systemd::when_ready(), shutdown).await?);
+        return Ok(balsa_apiserver::run_apiserver(
+            config,
+            standalone,
+            crate::host::systemd::when_ready(),
+            shutdown,
+        )
+        .await?);
     };
     let mut parts = Parts::new(Instant::now())?;
-    parts.start(Part::Apiserver, |ready, stop| run_standalone(config, standalone, ready, stop));
+    parts.start(Part::Apiserver, |ready, stop| {
+        balsa_apiserver::run_apiserver(config, standalone, ready, stop)
+    });
     let serve = async {
         parts.until_ready(Part::Apiserver).await?;
         controllers::start(controllers, &mut parts).await?;

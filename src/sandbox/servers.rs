@@ -30,7 +30,9 @@ pub async fn start(layout: &Layout, extra: &[String], has_nodes: bool, parts: &m
     let authority = Authority::open(&layout.certificate("ca"), &layout.key("ca"))?;
     write_kubeconfig(layout, &apiserver, &authority, authority.certificate_pem())?;
     parts.until_ready(Part::Store).await?;
-    parts.start(Part::Apiserver, |ready, stop| balsa_apiserver::run(apiserver, ready, stop));
+    parts.start(Part::Apiserver, |ready, stop| {
+        balsa_apiserver::run_apiserver(apiserver, Default::default(), ready, stop)
+    });
     parts.until_ready(Part::Apiserver).await
 }
 
@@ -104,7 +106,7 @@ fn apiserver(
     words.retain(|flag| !given.contains(&flag_name(flag)));
     let words = words.iter().chain(extra).map(|flag| format!("--{flag}")).collect();
     flags::parse::<balsa_apiserver::Args>(Part::Apiserver, words)?
-        .into_config()
+        .load_direct()
         .context("settings of the API server")
 }
 

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use balsa_apiserver::pki::{CertKey, Pki, PkiOptions};
-use balsa_apiserver::{StandaloneArgs, run_standalone};
+use balsa_apiserver::{StandaloneArgs, run_apiserver};
 use balsa_base::poll::Poll;
 use balsa_client::{ClientConfig, Credential};
 use balsa_wire::resources::resources_client::ResourcesClient;
@@ -119,9 +119,9 @@ impl Cluster {
             format!("--cert-dir={}", cert_dir.display()),
         ];
         let (config, standalone) =
-            Cli::parse_from(words.iter().chain(flags)).args.into_config().expect("a configuration");
+            Cli::parse_from(words.iter().chain(flags)).args.load().expect("a configuration");
         let (ready, is_ready) = tokio::sync::oneshot::channel();
-        let running = run_standalone(config, standalone, ready, self.shutdown.clone());
+        let running = run_apiserver(config, standalone, ready, self.shutdown.clone());
         let server = tokio::spawn(async { running.await.expect("a clean run") });
         is_ready.await.expect("the server becomes ready");
         server

@@ -66,7 +66,8 @@ async fn serve_and_read(settings: &Settings) -> Result<usize> {
     certificates::sign_own(&settings.layout)?;
     certificates::write_kubeconfigs(&settings.layout)?;
     let (store, apiserver) = (flags::store(settings)?, flags::apiserver(settings)?);
-    let start_apiserver = |ready, stop| balsa_apiserver::run(apiserver, ready, stop);
+    let start_apiserver =
+        |ready, stop| balsa_apiserver::run_apiserver(apiserver, Default::default(), ready, stop);
     let read = with_server("the API server", start_apiserver, read_all(&settings.layout));
     with_server(
         "the store",

@@ -55,7 +55,7 @@ fn store_flags(line: Line<'_>) -> Result<balsa_store::args::Flags> {
 pub fn apiserver(settings: &Settings) -> Result<balsa_apiserver::Config> {
     Line::of(settings, Part::Apiserver)
         .parse::<balsa_apiserver::Args>()?
-        .into_config()
+        .load_direct()
         .context("settings of the apiserver")
 }
 

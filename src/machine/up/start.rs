@@ -126,7 +126,7 @@ async fn run_apiserver(
     };
     let beside = async { tokio::try_join!(work, service.follow_store(&endpoints)) };
     tokio::select! {
-        ended = balsa_apiserver::run(config, serving, stop.clone()) => Ok(ended?),
+        ended = balsa_apiserver::run_apiserver(config, Default::default(), serving, stop.clone()) => Ok(ended?),
         Some(Err(error)) = stop.run_until_cancelled(beside) => Err(error),
     }
 }
