@@ -25,8 +25,12 @@ impl Command {
         Command { base: caller.command_without_op(), origin: None, action: Some(action) }
     }
 
-    fn has_older_form(&self) -> bool {
-        !matches!(self.action, Some(Action::ArchiveRoom(_) | Action::Scrub(_) | Action::ReplaceMember(_)))
+    /// Returns the lowest level whose form can carry this command.
+    fn needed_level(&self) -> u32 {
+        match self.action {
+            None | Some(Action::Configure(_) | Action::Trim(_) | Action::Erase(_) | Action::Elected(_)) => 0,
+            Some(Action::ArchiveRoom(_) | Action::Scrub(_) | Action::ReplaceMember(_)) => COMMAND_MESSAGE,
+        }
     }
 }
 
@@ -85,9 +89,8 @@ impl Batch {
 
     /// Sets the level, and encodes the batch in that level's form.
     pub(crate) fn write(&mut self, usable_level: u32) -> Bytes {
-        // Such an action's proposer saw its level in force, although a new leader may not have applied that yet.
-        let needed = if self.commands.iter().all(Command::has_older_form) { 0 } else { COMMAND_MESSAGE };
-        self.level = Some(usable_level.max(needed));
+        // An action's proposer saw its level in force, although a new leader may not have applied that yet.
+        self.level = Some(self.commands.iter().map(Command::needed_level).fold(usable_level, u32::max));
         if self.level() >= COMMAND_MESSAGE {
             self.encode_to_vec().into()
         } else {
