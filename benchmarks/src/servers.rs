@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use balsa_apiserver::pki::{Pki, PkiOptions};
+use balsa_apiserver::pki::{DEFAULT_LIFETIME, Pki, PkiOptions};
 use balsa_lab::{Process, binary, process, upstream, usage, wait};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
@@ -242,7 +242,7 @@ pub fn local_pki(dir: &Path) -> Result<Pki> {
         cluster_domain: "cluster.local".into(),
         extra_sans: Vec::new(),
     };
-    Pki::ensure(&dir.join("pki"), &options).context("make certificates")
+    Pki::ensure_with_lifetime(&dir.join("pki"), &options, DEFAULT_LIFETIME).context("make certificates")
 }
 
 pub fn admin_access(pki: &Pki, port: u16) -> Result<Access> {

@@ -187,7 +187,7 @@ fn client(ca_file: Option<String>) -> Result<HttpsClient> {
     let roots =
         roots(ca_file.map(|path| crate::host::presence::read(path.as_ref())).transpose()?.as_deref())?;
     let tls = balsa_base::tls_client::anonymous(balsa_base::server_cert::verifier(roots));
-    Ok(HttpsClient::of_schemes(Schemes::HttpToo, tls, None))
+    Ok(HttpsClient::direct(Schemes::HttpToo, tls))
 }
 
 fn signed<'a, A: S3Action<'a>>(action: &A) -> request::Builder {

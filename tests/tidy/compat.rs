@@ -1,6 +1,6 @@
 //! Checks that no crate imports a path that only a `compat` module keeps alive, whether its own or another crate's.
 //!
-//! It reads paths, so it does not see calls of the methods that `compat` adds to a type.
+//! It reads paths. Of the functions that `compat` adds to a type, it sees `Type::function()`, but not `value.method()`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,14 +35,22 @@ fn product_code_imports_no_compat() {
 fn an_import_of_compat_is_found_under_each_of_its_paths() {
     let files = [
         ("balsa_a", "pub use compat::Old;"),
-        ("balsa_a::compat", "pub struct Old;\npub(crate) mod x {\npub use crate::New as Former;\n}"),
+        (
+            "balsa_a::compat",
+            "pub struct Old;\npub(crate) mod x {\npub use crate::New as Former;\n}\nimpl New {\npub fn old() {}\n}",
+        ),
         ("balsa_a::x", "pub use crate::compat::x::*;\nuse crate::compat::Old;"),
-        ("balsa_b", "use balsa_a::{New, Old, x::Former};"),
+        ("balsa_b", "use balsa_a::{New, Old, x::Former};\nNew::old();"),
     ];
     let found = imports_of_compat(&files.map(|(module, text)| (module.to_owned(), text.to_owned())).into());
     assert_eq!(
         Vec::from_iter(found),
-        ["balsa_a::x -> balsa_a::compat::Old", "balsa_b -> balsa_a::Old", "balsa_b -> balsa_a::x::Former"]
+        [
+            "balsa_a::x -> balsa_a::compat::Old",
+            "balsa_b -> New::old",
+            "balsa_b -> balsa_a::Old",
+            "balsa_b -> balsa_a::x::Former"
+        ]
     );
 }
 
@@ -50,7 +58,6 @@ fn imports_of_compat(files: &Files) -> BTreeSet<String> {
     let code: Files = files.iter().flat_map(|(module, text)| modules_in(module.clone(), text)).collect();
     let released = released_paths(files, &code);
     let tree = Regex::new(r"\b(?:crate|super|balsa\w+)::(?:\w+::)*(?:\w+|\{[^;]*\})").expect("a pattern");
-    let is_compat = |path: &str| path.split("::").any(|segment| segment == "compat");
     // A released function may have the path of a module, as `run` does.
     let is_released = |path: &String| {
         released.contains(path)
@@ -67,6 +74,34 @@ fn imports_of_compat(files: &Files) -> BTreeSet<String> {
                 .filter(|path| is_compat(path) || is_released(path))
                 .map(|path| format!("{module} -> {path}")),
         );
+    }
+    found.extend(calls_of_compat(&code));
+    found
+}
+
+fn is_compat(path: &str) -> bool {
+    path.split("::").any(|segment| segment == "compat")
+}
+
+/// Types are known by their name alone, so a function counts only if no product type of that name has it.
+fn calls_of_compat(code: &Files) -> Vec<String> {
+    let block = Regex::new(r"(?s)^(?:<[^>]*>)? (\w+)(?:<[^>]*>)? \{(.*?)(?:\n\}|$)").expect("a pattern");
+    let start = Regex::new("(?m)^ *impl").expect("a pattern");
+    let function = Regex::new(r"fn (\w+)").expect("a pattern");
+    let mut released = BTreeSet::new();
+    let mut working = BTreeSet::new();
+    for (module, text) in code {
+        let defined = if is_compat(module) { &mut released } else { &mut working };
+        for (_, [name, body]) in start.split(text).filter_map(|part| Some(block.captures(part)?.extract())) {
+            defined.extend(function.captures_iter(body).map(|found| format!("{name}::{}", &found[1])));
+        }
+    }
+    let call = Regex::new(r"[A-Z]\w*::[a-z_]\w*").expect("a pattern");
+    let mut found = Vec::new();
+    for (module, text) in code.iter().filter(|(module, _)| !is_compat(module)) {
+        let calls = call.find_iter(text).map(|call| call.as_str());
+        let of_compat = calls.filter(|call| released.contains(*call) && !working.contains(*call));
+        found.extend(of_compat.map(|call| format!("{module} -> {call}")));
     }
     found
 }

@@ -121,7 +121,7 @@ impl HttpsClient {
         tls: ClientConfig,
         server_name: Option<ServerName<'static>>,
     ) -> HttpsClient {
-        Self::through(of_process().dialer(Network::Direct), schemes, tls, server_name)
+        Self::through(of_process().dialer(Network::ControlPlane), schemes, tls, server_name)
     }
 }
 

@@ -10,7 +10,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
 
-use crate::egress::Dialer;
+use crate::egress::{Dialer, Egress, Network};
 use crate::limits;
 
 #[derive(Debug, thiserror::Error)]
@@ -36,6 +36,12 @@ pub struct HttpsClient {
 }
 
 impl HttpsClient {
+    /// Builds a client that uses no egress proxy.
+    #[doc(hidden)]
+    pub fn direct(schemes: Schemes, tls: ClientConfig) -> HttpsClient {
+        Self::through(Egress::default().dialer(Network::Direct), schemes, tls, None)
+    }
+
     /// `server_name` is the one that certificates must have, if it is not the host of the URL.
     pub(crate) fn through(
         dialer: Dialer,
