@@ -1,12 +1,12 @@
 //! Serves a simulated node's `/metrics/resource`, to those whom a real node would let read it.
 
 use std::convert::Infallible;
-use std::fmt::Write;
 use std::sync::Arc;
 
 use anyhow::Result;
 use balsa_base::client_cert::Authority;
 use balsa_base::listener::{Connections, Limits};
+use balsa_base::metrics::page::Page;
 use balsa_base::{certified_key, server_cert};
 use http::{Request, Response, StatusCode};
 use hyper::body::Incoming;
@@ -148,11 +148,10 @@ impl Peer {
 
 impl Meter {
     pub fn page<'a>(&mut self, pods: impl Iterator<Item = &'a SimulatedPod>) -> String {
-        let (now, mut page, mut all_cores, mut all_bytes) =
-            (Timestamp::now(), String::new(), IDLE_CORES, IDLE_BYTES);
-        let mut line = |name: &str, labels: &str, value: f64| {
-            writeln!(page, "{name}{labels} {value} {}", now.as_millisecond()).expect("a string takes it")
-        };
+        let now = Timestamp::now();
+        let mut page = Page::default();
+        let mut all_cores = IDLE_CORES;
+        let mut all_bytes = IDLE_BYTES;
         for (known, container) in
             pods.flat_map(|known| known.observed.alive().map(move |container| (known, container)))
         {
@@ -163,22 +162,21 @@ impl Meter {
                 request("cpu").unwrap_or(IDLE_CORES),
                 (share * request("memory").unwrap_or(IDLE_BYTES)).round(),
             );
-            let labels = format!(
-                "{{container={:?},namespace={:?},pod={:?}}}",
-                container.name,
-                facts::namespace(&known.pod),
-                facts::name(&known.pod)
-            );
-            line("container_cpu_usage_seconds_total", &labels, cores * seconds);
-            line("container_memory_working_set_bytes", &labels, bytes);
+            let labels = [
+                ("container", container.name.as_str()),
+                ("namespace", facts::namespace(&known.pod)),
+                ("pod", facts::name(&known.pod)),
+            ];
+            page.sample_at("container_cpu_usage_seconds_total", &labels, cores * seconds, now);
+            page.sample_at("container_memory_working_set_bytes", &labels, bytes, now);
             (all_cores, all_bytes) = (all_cores + share * cores, all_bytes + bytes);
         }
         let seconds = self.0.map_or(1.0, |(then, seconds)| {
             seconds + all_cores * now.duration_since(then).as_secs_f64().max(0.0)
         });
         self.0 = Some((now, seconds));
-        line("node_cpu_usage_seconds_total", "", seconds);
-        line("node_memory_working_set_bytes", "", all_bytes);
-        page
+        page.sample_at("node_cpu_usage_seconds_total", &[], seconds, now);
+        page.sample_at("node_memory_working_set_bytes", &[], all_bytes, now);
+        page.into_text()
     }
 }

@@ -4,8 +4,8 @@
 //! Source: kubelet's `metrics/collectors/resource_metrics.go` (names and labels).
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 
+use balsa_base::metrics::page::{Label, Page};
 use balsa_wire::cri as api;
 use jiff::Timestamp;
 
@@ -28,9 +28,9 @@ const FAMILIES: [(&str, &str, &str); 8] = [
 ];
 
 /// One line: family, labels, value, and when it was read.
-struct Sample {
+struct Sample<'a> {
     family: &'static str,
-    labels: String,
+    labels: Vec<Label<'a>>,
     value: f64,
     at: Option<Timestamp>,
 }
@@ -39,20 +39,20 @@ pub async fn text(runtime: &dyn Runtime) -> String {
     let now = Timestamp::now();
     let mut samples = Vec::new();
     let mut add = |family, value: Option<f64>, at| {
-        samples.extend(value.map(|value| Sample { family, labels: String::new(), value, at }));
+        samples.extend(value.map(|value| Sample { family, labels: Vec::new(), value, at }));
     };
     add("node_cpu_usage_seconds_total", stats::busy().map(|busy| busy.as_secs_f64()), Some(now));
     add("node_memory_working_set_bytes", stats::memory().map(|(used, _)| whole(used)), Some(now));
     let looked = futures::future::try_join(runtime.container_stats(), runtime.list_containers(None)).await;
     add("resource_scrape_error", Some(if looked.is_ok() { 0.0 } else { 1.0 }), None);
-    match looked {
-        Ok((stats, containers)) => samples.extend(of_containers(&stats, &containers)),
+    match &looked {
+        Ok((stats, containers)) => samples.extend(of_containers(stats, containers)),
         Err(error) => tracing::warn!(%error, "cannot say what containers use"),
     }
     render(&samples)
 }
 
-fn of_containers(stats: &[api::ContainerStats], containers: &[api::Container]) -> Vec<Sample> {
+fn of_containers<'a>(stats: &'a [api::ContainerStats], containers: &[api::Container]) -> Vec<Sample<'a>> {
     let mut samples = Vec::new();
     // By namespace and name: time, memory, and when the last of them was read.
     let mut pods: BTreeMap<(&str, &str), (f64, f64, Option<Timestamp>)> = BTreeMap::new();
@@ -61,10 +61,8 @@ fn of_containers(stats: &[api::ContainerStats], containers: &[api::Container]) -
         let Some(attributes) = &stats.attributes else { continue };
         let label = |name: &str| attributes.labels.get(name).map_or("", String::as_str);
         let (namespace, pod) = (label(label::POD_NAMESPACE), label(label::POD_NAME));
-        let labels = format!(
-            "{{container=\"{}\",namespace=\"{namespace}\",pod=\"{pod}\"}}",
-            label(label::CONTAINER_NAME)
-        );
+        let labels =
+            vec![("container", label(label::CONTAINER_NAME)), ("namespace", namespace), ("pod", pod)];
         let sum = pods.entry((namespace, pod)).or_default();
         let mut add = |family, value, at| samples.push(Sample { family, labels: labels.clone(), value, at });
         let cpu = stats.cpu.as_ref();
@@ -87,7 +85,7 @@ fn of_containers(stats: &[api::ContainerStats], containers: &[api::Container]) -
         }
     }
     for ((namespace, pod), (seconds, bytes, at)) in pods {
-        let labels = format!("{{namespace=\"{namespace}\",pod=\"{pod}\"}}");
+        let labels = vec![("namespace", namespace), ("pod", pod)];
         let sample = |family, value| Sample { family, labels: labels.clone(), value, at };
         samples.push(sample("pod_cpu_usage_seconds_total", seconds));
         samples.push(sample("pod_memory_working_set_bytes", bytes));
@@ -95,20 +93,21 @@ fn of_containers(stats: &[api::ContainerStats], containers: &[api::Container]) -
     samples
 }
 
-fn render(samples: &[Sample]) -> String {
-    let mut text = String::new();
+fn render(samples: &[Sample<'_>]) -> String {
+    let mut page = Page::default();
     for (family, kind, help) in FAMILIES {
         let mut members = samples.iter().filter(|sample| sample.family == family).peekable();
         if members.peek().is_some() {
-            // Writing to a string cannot fail.
-            let _ = write!(text, "# HELP {family} {help}\n# TYPE {family} {kind}\n");
+            page.family(family, kind, help);
         }
         for Sample { labels, value, at, .. } in members {
-            let at = at.map(|at| format!(" {}", at.as_millisecond())).unwrap_or_default();
-            let _ = writeln!(text, "{family}{labels} {value}{at}");
+            match at {
+                Some(at) => page.sample_at(family, labels, *value, *at),
+                None => page.sample(family, labels, *value),
+            }
         }
     }
-    text
+    page.into_text()
 }
 
 /// None: the runtime does not know.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use balsa_machinery::json::text;
+use balsa_machinery::json_diff::{self, Segment, Style};
 use bytes::Bytes;
 use jiff::Timestamp;
 use parking_lot::Mutex;
@@ -112,12 +113,15 @@ pub fn decode(json: &[u8]) -> Value {
     serde_json::from_slice(json).expect("clients send JSON")
 }
 
-/// The change as a merge patch.
+/// Lists the changed fields with their new values.
 fn difference(old: &Value, new: &Value) -> Value {
-    let (Some(before), Some(after)) = (old.as_object(), new.as_object()) else { return new.clone() };
-    let changed = before
-        .keys()
-        .chain(after.keys())
-        .filter(|field| old[field] != new[field] && *field != "resourceVersion");
-    changed.map(|field| (field.clone(), difference(&old[field], &new[field]))).collect()
+    let spell = |segment: &Segment<'_>| match segment {
+        Segment::Field(name) | Segment::NamedItem(name) => format!(".{name}"),
+        Segment::Position(position) => format!("[{position}]"),
+    };
+    json_diff::between(old, new, Style::Fields)
+        .iter()
+        .map(|change| (String::from_iter(change.path.iter().map(spell)), change.new.cloned()))
+        .filter(|(path, _)| path != ".metadata.resourceVersion")
+        .collect()
 }

@@ -70,6 +70,12 @@ impl Page {
         self.write(format_args!("{name}{} {}\n", Labels(labels), Number(value)));
     }
 
+    /// Writes a sample with the time at which it was read.
+    #[doc(hidden)]
+    pub fn sample_at(&mut self, name: &str, labels: &[Label<'_>], value: f64, at: jiff::Timestamp) {
+        self.write(format_args!("{name}{} {} {}\n", Labels(labels), Number(value), at.as_millisecond()));
+    }
+
     pub fn buckets(&mut self, name: &str, labels: &[Label<'_>], histogram: &Histogram) {
         let read = histogram.read();
         for bucket in &read.bucket {
