@@ -226,6 +226,8 @@ pub const PEER_PROBE_INTERVAL: Duration = Duration::from_secs(4);
 /// Between two looks at whether a member that has no leader yet was put among members of an etcd, with which it would wait for
 /// ever. Longer than most first elections take.
 pub const FOREIGN_PEER_INTERVAL: Duration = Duration::from_secs(2);
+/// A founder waits this long for the members of an earlier cluster at the same URLs to stop.
+pub(crate) const REPLACED_CLUSTER_WAIT: Duration = Duration::from_secs(60);
 
 /// A read barrier that takes longer is counted as slow (etcd's time until it asks again).
 pub const SLOW_READ_BARRIER: Duration = Duration::from_millis(500);

@@ -15,6 +15,7 @@ use crate::config::{Config, Settings};
 use crate::consensus::raft_thread::RaftThread;
 use crate::consensus::wal::HostDisk;
 use crate::data_dir;
+use crate::limits::REPLACED_CLUSTER_WAIT;
 use crate::maintenance::{deleted_files, reserve};
 pub use crate::member::StartError;
 use crate::member::foreign::ForeignCheck;
@@ -109,7 +110,9 @@ async fn run_once(
 ) -> Result<(), StartError> {
     let config = &settings.config;
     let connector = connector(config)?;
-    let ids = identify(settings, &connector).await?;
+    let Some(ids) = shutdown.run_until_cancelled(identify(settings, &connector)).await.transpose()? else {
+        return Ok(());
+    };
     forced::check(settings, &connector).await?;
     let raft_thread = RaftThread::start().map_err(StartError::RaftThread)?;
     let mut ports = Ports::bind(config).await?;
@@ -233,14 +236,17 @@ async fn identify(settings: &Settings, connector: &Connector) -> Result<(u64, u6
         (config.cluster_id(), config.own_id())
     } else {
         let answers = join::survey(config, connector).await?;
-        let ids = join::choose(config, &answers)?;
+        let mut ids = join::choose(config, &answers)?;
         // After a restore or a growth, the flags no longer give the cluster's id.
         if !config.joins_existing_cluster {
             refuse_outdated(settings, ids, connector).await?;
             if let Some(other) = join::expected_elsewhere(config, &answers) {
-                return Err(unusable(io::Error::other(format!(
+                let refusal = format!(
                     "it is empty, and the flags would found a new cluster beside cluster {other:x}, which lists this member: to join that, start with --initial-cluster-state=existing; otherwise stop its members first"
-                ))));
+                );
+                tracing::warn!("this member waits for up to {REPLACED_CLUSTER_WAIT:?}, because {refusal}");
+                let answers = join::survey_once_unexpected(config, connector).await?;
+                ids = join::choose(config, &answers.ok_or_else(|| unusable(io::Error::other(refusal)))?)?;
             }
         }
         ids

@@ -145,6 +145,25 @@ fn restore(members: &mut Members, restored: &[usize]) -> Result<()> {
 }
 
 #[test]
+fn a_cluster_with_a_new_token_replaces_the_old_one_member_by_member() -> Result<()> {
+    let members = &mut Members::new(3)?;
+    members.start_all(None)?;
+    load::put(&members.endpoint(2), KEY, "old")?;
+    members.flags.push("--initial-cluster-token=new");
+    for member in 0..3 {
+        members.kill(member)?;
+        std::fs::remove_dir_all(members.data_dir(member))?;
+        members.spawn(member, None)?;
+        if member < 2 {
+            members.process(member).wait_for_log("would found a new cluster beside", PATIENCE)?;
+        }
+    }
+    (0..3).try_for_each(|member| members.wait_until_serving(member))?;
+    ensure!(load::get(&members.endpoint(0), KEY)?.is_none());
+    Ok(())
+}
+
+#[test]
 fn empty_members_wait_for_a_restored_one_or_stop_when_it_appears() -> Result<()> {
     let members = &mut Members::new(3)?;
     members.start_all(None)?;
@@ -157,7 +176,8 @@ fn empty_members_wait_for_a_restored_one_or_stop_when_it_appears() -> Result<()>
     eventually("it listens", PATIENCE, || Ok(std::net::TcpStream::connect(&address)?))?;
     members.flags.push("--initial-cluster-token=stale");
     members.spawn(0, None)?;
-    expect_exit(members, 0, "would found a new cluster beside")?;
+    members.process(0).wait_for_log("would found a new cluster beside", PATIENCE)?;
+    members.kill(0)?;
     members.flags.clear();
     (0..2).try_for_each(|member| members.spawn(member, None))?;
     for member in 0..3 {

@@ -13,7 +13,7 @@ use super::peer_page;
 use crate::cluster::witness;
 use crate::config::{Config, Url};
 use crate::consensus::ConsensusHandle;
-use crate::limits::FOREIGN_PEER_INTERVAL;
+use crate::limits::{FOREIGN_PEER_INTERVAL, REPLACED_CLUSTER_WAIT};
 use crate::net::connect::Connector;
 
 /// The header that names the cluster on a page of the peer port.
@@ -94,6 +94,23 @@ pub(crate) fn expected_elsewhere(config: &Config, answers: &[RunningCluster]) ->
     let expecting = answers.iter().filter(|running| listed_as(config, running).is_some());
     let ids: Vec<u64> = expecting.map(|running| running.cluster_id).collect();
     ids.first().copied().filter(|_| !ids.contains(&config.cluster_id()))
+}
+
+/// Asks until no other cluster expects this member, because the operator may be replacing its members one by one.
+/// Returns `None` if one still does after the wait.
+pub(crate) async fn survey_once_unexpected(
+    config: &Config,
+    connector: &Connector,
+) -> Result<Option<Vec<RunningCluster>>, JoinError> {
+    let began = tokio::time::Instant::now();
+    while began.elapsed() < REPLACED_CLUSTER_WAIT {
+        tokio::time::sleep(FOREIGN_PEER_INTERVAL).await;
+        let answers = survey(config, connector).await?;
+        if expected_elsewhere(config, &answers).is_none() {
+            return Ok(Some(answers));
+        }
+    }
+    Ok(None)
 }
 
 /// Every answer counts, because a member that lags may not have applied this member's addition or its first start.
