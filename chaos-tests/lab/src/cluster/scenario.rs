@@ -19,7 +19,7 @@ use crate::workloads::pods::Pods;
 #[doc(hidden)]
 pub struct KubeScenario {
     pub name: String,
-    /// What it is for, in a sentence or two.
+    /// Describes its purpose in a sentence or two.
     pub about: String,
     pub topology: Kind,
     #[serde(default = "three")]

@@ -19,7 +19,7 @@ use crate::topology::{Kind, Topology};
 #[serde(from = "KubeScenario")]
 pub struct ClusterScenario {
     pub name: String,
-    /// What it is for, in a sentence or two.
+    /// Describes its purpose in a sentence or two.
     pub about: String,
     topology: Kind,
     members: u8,

@@ -24,7 +24,7 @@ use crate::workloads::Workload;
 #[serde(from = "StoreScenario")]
 pub struct Scenario {
     pub name: String,
-    /// What it is for, in a sentence or two.
+    /// Describes its purpose in a sentence or two.
     pub about: String,
     pub members: u8,
     pub disk: Disk,

@@ -140,7 +140,7 @@ impl Verb {
         self.spec().name()
     }
 
-    /// What it strikes; none if that is everything.
+    /// Returns `None` if the fault strikes everything.
     pub fn target(&self) -> Option<&Target> {
         match self {
             Self::Partition { target, .. }

@@ -306,7 +306,7 @@ impl FaultSpec {
         }
     }
 
-    /// What it strikes; none if that is everything.
+    /// Returns `None` if the fault strikes everything.
     pub fn target(&self) -> Option<&Target> {
         match self {
             Self::Partition { target, .. }

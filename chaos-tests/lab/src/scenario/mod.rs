@@ -32,7 +32,7 @@ use crate::workloads::Workload;
 #[doc(hidden)]
 pub struct StoreScenario {
     pub name: String,
-    /// What it is for, in a sentence or two.
+    /// Describes its purpose in a sentence or two.
     pub about: String,
     #[serde(default = "three")]
     pub members: u8,
