@@ -466,6 +466,10 @@ fn database_options(create: bool) -> Options {
     options
 }
 
+/// Each batch adds to several runs of keys in `meta`: the parts of the position, the times and the archive's entries. With this,
+/// the memtable remembers its place in each run instead of searching from the top. The first 9 bytes tell the runs apart.
+const META_INSERT_HINTS: &str = "memtable_insert_with_hint_prefix_extractor=rocksdb.CappedPrefix.9";
+
 fn family_options(column: Column, cache: &Cache) -> Options {
     let mut table = BlockBasedOptions::default();
     table.set_block_cache(cache);
@@ -489,6 +493,8 @@ fn family_options(column: Column, cache: &Cache) -> Options {
         }
         Column::Log => options.set_write_buffer_size(limits::STATE_LOG_WRITE_BUFFER_BYTES),
         Column::Meta => {
+            options =
+                options.get_options_from_string(META_INSERT_HINTS).expect("the option is a valid constant");
             options.set_write_buffer_size(limits::STATE_SMALL_WRITE_BUFFER_BYTES);
             options.set_max_bytes_for_level_base(limits::ARCHIVE_BASE_LEVEL_BYTES);
             options.set_target_file_size_base(limits::ARCHIVE_BASE_LEVEL_BYTES / 2);
