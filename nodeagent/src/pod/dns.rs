@@ -1,5 +1,6 @@
 //! A pod's resolver: dnsPolicy and dnsConfig, over the cluster's DNS and the node's own.
 
+use std::io::Read;
 use std::net::IpAddr;
 use std::path::Path;
 
@@ -12,6 +13,11 @@ use super::facts;
 const NAMESERVERS: usize = 3;
 /// Kubernetes' own bounds of a search path.
 const SEARCHES: usize = 32;
+const SEARCH_LINE_BYTES: usize = 2048;
+/// glibc 2.28 aborts on a longer search domain.
+const SEARCH_BYTES: usize = 253;
+/// The kubelet reads no more of the node's file.
+const FILE_BYTES: u64 = 10 << 20;
 /// The listeners of systemd-resolved, which a pod cannot reach from its own network.
 const RESOLVED_STUBS: [&str; 2] = ["127.0.0.53", "127.0.0.54"];
 const RESOLVED_UPSTREAMS: &str = "/run/systemd/resolve/resolv.conf";
@@ -24,8 +30,19 @@ pub struct ClusterDns {
     pub node: DnsConfig,
 }
 
-/// Reads the node's file; a node without one has no resolver to offer.
+/// A Warning event for a pod whose resolver is not as its spec asks. The reasons are the kubelet's.
+pub(crate) struct Warning {
+    pub reason: &'static str,
+    pub message: String,
+}
+
+/// Reads the node's file; a node without one has no resolver to offer. It blocks.
 pub fn node_resolver(path: &Path) -> DnsConfig {
+    if path.as_os_str().is_empty() {
+        // `resolvConf: ""` keeps the node's file from pods. Without any setting, the runtime would copy it.
+        let servers = vec!["127.0.0.1".to_owned()];
+        return DnsConfig { servers, searches: vec![".".to_owned()], options: Vec::new() };
+    }
     without_stub(read_resolver(path), Path::new(RESOLVED_UPSTREAMS))
 }
 
@@ -35,60 +52,111 @@ fn without_stub(node: DnsConfig, upstreams: &Path) -> DnsConfig {
     is_stub.then(|| read_resolver(upstreams)).filter(|config| !config.servers.is_empty()).unwrap_or(node)
 }
 
-#[expect(clippy::disallowed_methods, reason = "it runs at start-up")]
+#[expect(clippy::disallowed_methods, reason = "it runs at start-up, or on a blocking thread")]
 fn read_resolver(path: &Path) -> DnsConfig {
-    let bytes = std::fs::read(path).unwrap_or_else(|error| {
-        if error.kind() != std::io::ErrorKind::NotFound {
-            tracing::warn!(path = %path.display(), %error, "pods get no name server or search domain of the node");
-        }
-        Vec::new()
-    });
-    let text = String::from_utf8_lossy(&bytes);
+    let mut bytes = Vec::new();
+    if let Err(error) =
+        std::fs::File::open(path).and_then(|file| file.take(FILE_BYTES).read_to_end(&mut bytes))
+        && error.kind() != std::io::ErrorKind::NotFound
+    {
+        tracing::warn!(path = %path.display(), %error, "pods get no name server or search domain of the node");
+    }
+    parse(&String::from_utf8_lossy(&bytes))
+}
+
+/// The last `search` line counts, and `options` lines add up.
+fn parse(text: &str) -> DnsConfig {
     let mut config = DnsConfig::default();
     for line in text.lines() {
         let mut words = line.split_whitespace();
         match words.next() {
             Some("nameserver") => config.servers.extend(words.next().map(str::to_owned)),
-            Some("search") => config.searches = words.map(str::to_owned).collect(),
-            Some("options") => config.options = words.map(str::to_owned).collect(),
+            // systemd-resolved writes `search .`, with which musl 1.2.3 finds no outside name.
+            Some("search") => {
+                let domains = words.filter(|word| *word != ".");
+                config.searches =
+                    domains.map(|word| word.strip_suffix('.').unwrap_or(word).to_owned()).collect();
+            }
+            Some("options") => words.for_each(|option| set_option(&mut config.options, option.to_owned())),
             Some(_) | None => {}
         }
     }
     config
 }
 
+/// Replaces an earlier option of the same name.
+fn set_option(options: &mut Vec<String>, option: String) {
+    options.retain(|earlier| earlier.split(':').next() != option.split(':').next());
+    options.push(option);
+}
+
 pub fn config(pod: &Pod, cluster: &ClusterDns) -> DnsConfig {
+    config_and_warnings(pod, cluster).0
+}
+
+pub(crate) fn config_and_warnings(pod: &Pod, cluster: &ClusterDns) -> (DnsConfig, Vec<Warning>) {
     let spec = facts::spec(pod);
     let host_network = facts::uses_host_network(pod);
+    let mut warnings = Vec::new();
     let mut config = match spec.dns_policy.as_deref().unwrap_or("ClusterFirst") {
         "None" => DnsConfig::default(),
         "Default" => cluster.node.clone(),
         "ClusterFirst" if host_network => cluster.node.clone(),
-        _cluster_first if cluster.servers.is_empty() => cluster.node.clone(),
+        _cluster_first if cluster.servers.is_empty() => {
+            let message = "The node has no --cluster-dns, so the pod gets the node's name servers".to_owned();
+            warnings.push(Warning { reason: "MissingClusterDNS", message });
+            cluster.node.clone()
+        }
         _cluster_first => cluster_first(facts::namespace(pod), cluster),
     };
     if let Some(own) = &spec.dns_config {
         config.servers.extend(own.nameservers.iter().flatten().cloned());
         config.searches.extend(own.searches.iter().flatten().cloned());
         for option in own.options.iter().flatten() {
-            let name = option.name.clone().unwrap_or_default();
-            // An option of the pod replaces the same option of the policy.
-            config.options.retain(|have| have.split(':').next() != Some(name.as_str()));
-            let value = option.value.as_ref().map(|value| format!(":{value}")).unwrap_or_default();
-            config.options.push(format!("{name}{value}"));
+            let name = option.name.as_deref().unwrap_or_default();
+            let text = match option.value.as_deref() {
+                None | Some("") => name.to_owned(),
+                Some(value) => format!("{name}:{value}"),
+            };
+            set_option(&mut config.options, text);
         }
     }
     dedup(&mut config.servers);
     dedup(&mut config.searches);
-    config.servers.truncate(NAMESERVERS);
+    warnings.extend(fit_limits(&mut config));
+    (config, warnings)
+}
+
+fn fit_limits(config: &mut DnsConfig) -> Vec<Warning> {
+    let mut warnings = Vec::new();
+    let mut warn = |what: &str, kept: &[String]| {
+        let message =
+            format!("The {what} exceed the limits of resolv.conf. The pod gets only: {}", kept.join(" "));
+        warnings.push(Warning { reason: "DNSConfigForming", message });
+    };
+    if config.servers.len() > NAMESERVERS {
+        config.servers.truncate(NAMESERVERS);
+        warn("name servers", &config.servers);
+    }
+    let wanted = config.searches.len();
     config.searches.truncate(SEARCHES);
-    config
+    config.searches.retain(|domain| domain.len() <= SEARCH_BYTES);
+    while config.searches.join(" ").len() > SEARCH_LINE_BYTES {
+        config.searches.pop();
+    }
+    if config.searches.len() < wanted {
+        warn("search domains", &config.searches);
+    }
+    warnings
 }
 
 fn cluster_first(namespace: &str, cluster: &ClusterDns) -> DnsConfig {
     let domain = &cluster.domain;
-    let mut searches = vec![format!("{namespace}.svc.{domain}"), format!("svc.{domain}"), domain.clone()];
-    searches.extend(cluster.node.searches.iter().cloned());
+    let mut searches = Vec::new();
+    if !domain.is_empty() {
+        searches.extend([format!("{namespace}.svc.{domain}"), format!("svc.{domain}"), domain.clone()]);
+    }
+    searches.extend(cluster.node.searches.iter().filter(|domain| *domain != ".").cloned());
     DnsConfig {
         servers: cluster.servers.iter().map(IpAddr::to_string).collect(),
         searches,
@@ -119,7 +187,58 @@ pub fn hostname(pod: &Pod, domain: &str) -> (String, Option<String>) {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, json};
+
     use super::*;
+
+    /// Returns the servers, search domains, options and reasons of warnings.
+    fn resolver(node: DnsConfig, spec: Value) -> String {
+        let pod = serde_json::from_value(json!({"metadata": {"namespace": "a"}, "spec": spec})).unwrap();
+        let cluster = ClusterDns { servers: vec![[10, 96, 0, 10].into()], domain: "c".to_owned(), node };
+        let (config, warnings) = config_and_warnings(&pod, &cluster);
+        let reasons = warnings.iter().map(|warning| warning.reason.to_owned()).collect();
+        [config.servers, config.searches, config.options, reasons].map(|words| words.join(" ")).join("|")
+    }
+
+    #[test]
+    fn the_nodes_file_is_read_as_the_kubelet_reads_it() {
+        let resolved = "nameserver 192.0.2.1\noptions timeout:1\noptions edns0\nsearch .";
+        let own = json!({"options": [{"name": "timeout", "value": "3"}, {"name": "rotate", "value": ""}]});
+        for (file, spec, expected) in [
+            (resolved, json!({}), "10.96.0.10|a.svc.c svc.c c|ndots:5|"),
+            (resolved, json!({"dnsPolicy": "Default"}), "192.0.2.1||timeout:1 edns0|"),
+            (resolved, json!({"hostNetwork": true, "dnsConfig": own}), "192.0.2.1||edns0 timeout:3 rotate|"),
+            ("search old\nsearch lan. . c. lan", json!({}), "10.96.0.10|a.svc.c svc.c c lan|ndots:5|"),
+            ("options ndots:1 ndots:2\n# options rotate", json!({"dnsPolicy": "Default"}), "||ndots:2|"),
+            ("", json!({"dnsPolicy": "None", "dnsConfig": {"searches": ["."]}}), "|.||"),
+        ] {
+            assert_eq!(resolver(parse(file), spec), expected, "{file}");
+        }
+        let without_file = || node_resolver(Path::new(""));
+        assert_eq!(resolver(without_file(), json!({"dnsPolicy": "Default"})), "127.0.0.1|.||");
+        assert_eq!(resolver(without_file(), json!({})), "10.96.0.10|a.svc.c svc.c c|ndots:5|");
+    }
+
+    #[test]
+    fn what_exceeds_a_limit_is_left_out_with_a_warning() {
+        let domains = |count: usize, length: usize| {
+            (0..count).map(|number| format!("{number:a>length$}")).collect::<Vec<_>>().join(" ")
+        };
+        for (file, expected) in [
+            (
+                "nameserver ::1\nnameserver ::2\nnameserver ::3\nnameserver ::4".to_owned(),
+                "::1 ::2 ::3|".to_owned(),
+            ),
+            (format!("search {}", domains(33, 3)), format!("|{}", domains(32, 3))),
+            (format!("search {} lan", domains(1, 254)), "|lan".to_owned()),
+            (format!("search {}", domains(9, 253)), format!("|{}", domains(8, 253))),
+        ] {
+            let found = resolver(parse(&file), json!({"dnsPolicy": "Default"}));
+            assert_eq!(found, format!("{expected}||DNSConfigForming"));
+        }
+        let (_, warnings) = config_and_warnings(&Pod::default(), &ClusterDns::default());
+        assert_eq!(warnings[0].reason, "MissingClusterDNS");
+    }
 
     #[test]
     fn pods_get_the_servers_behind_systemd_resolved() {

@@ -23,7 +23,7 @@ use crate::pod::container_config::{self, BoundMount, ContainerInput};
 use crate::pod::observed::{Observed, Sandbox};
 use crate::pod::plan::{ENDING, Hold, KillReason, RuntimeOp, SANDBOX, VOLUMES};
 use crate::pod::sandbox_config::{self, SandboxInput};
-use crate::pod::{facts, kept_logs, log_links, resources, restart};
+use crate::pod::{dns, facts, kept_logs, log_links, resources, restart};
 use crate::volume;
 
 /// How the operations of one plan went.
@@ -201,7 +201,8 @@ impl Worker {
     }
 
     async fn try_create_sandbox(&self, attempt: u32) -> Result<String, String> {
-        let config = self.confined_sandbox(attempt).await?;
+        let mut config = self.confined_sandbox(attempt).await?;
+        config.dns_config = Some(self.resolver().await);
         self.create_folder(self.shared.paths.logs(&self.pod)).await?;
         self.ensure_cgroup(&self.pod).await?;
         let handler = self.runtime_handler().await?;
@@ -210,6 +211,19 @@ impl Worker {
         let created = self.shared.runtime.run_sandbox(config, &handler).await;
         drop(slot);
         created.map_err(|error| error.to_string())
+    }
+
+    /// The node's file changes while the agent runs, for example with a DHCP lease.
+    async fn resolver(&self) -> api::DnsConfig {
+        let mut cluster = self.shared.dns.clone();
+        if let Some(path) = self.shared.settings.resolv_conf.clone() {
+            cluster.node = crate::blocking::run(move || dns::node_resolver(&path)).await;
+        }
+        let (config, warnings) = dns::config_and_warnings(&self.pod, &cluster);
+        for warning in warnings {
+            self.event(Level::Warning, warning.reason, warning.message);
+        }
+        config
     }
 
     async fn stop_sandbox(&mut self, id: &str) -> bool {

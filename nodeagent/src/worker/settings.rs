@@ -33,6 +33,8 @@ pub struct Settings {
     pub(crate) crash_loop: Backoff,
     pub(crate) credential_providers: Vec<Provider>,
     pub(crate) image_access: Policy,
+    /// Read again for each sandbox. Without it, pods get the resolver that the node had at its start.
+    pub(crate) resolv_conf: Option<PathBuf>,
 }
 
 impl Default for Settings {
@@ -43,6 +45,7 @@ impl Default for Settings {
             crash_loop: limits::CRASH_LOOP,
             credential_providers: Vec::new(),
             image_access: Policy::default(),
+            resolv_conf: None,
         }
     }
 }
