@@ -13,6 +13,20 @@ subjects:
     kind: Group
     name: system:nodes
 ---
+# The agent's DNS server reads one ConfigMap.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: { name: "balsa:node-dns", namespace: kube-system }
+rules:
+  - { apiGroups: [""], resources: [configmaps], resourceNames: [coredns-custom], verbs: [list, watch] }
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: { name: "balsa:node-dns", namespace: kube-system }
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: "balsa:node-dns" }
+subjects:
+  - { apiGroup: rbac.authorization.k8s.io, kind: Group, name: "system:nodes" }
+---
 # The rest is for `balsa cloud-controllers --use-service-account-credentials`.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
