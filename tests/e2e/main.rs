@@ -10,6 +10,7 @@ mod crash;
 mod debug_pages;
 mod dev_up;
 mod devices;
+mod dns;
 mod down;
 mod faults;
 mod flood;
@@ -138,6 +139,7 @@ fn main() -> ExitCode {
         shared.trial("down_leaves_nothing_in_the_kernel", down::down_leaves_nothing_in_the_kernel),
         trial("getting_started_commands_run", getting_started::commands_run),
         trial("dev_up_starts_a_node_and_its_examples_run", dev_up::examples_run),
+        trial("dns_runs_beside_other_name_servers", dns::runs_beside_other_name_servers),
         trial("unfit_hosts_are_told", unfit::unfit_hosts_are_told),
         trial("kubeadms_file_starts_and_acts", config::kubeadms_file_starts_and_acts),
         trial("node_limits_hold_and_a_full_disk_passes", limits::hold_and_a_full_disk_passes),

@@ -39,6 +39,6 @@ pub fn the_agent_fails_alone(cluster: &mut Cluster) -> Result<()> {
     cluster.kubectl_ok(&["delete", "-f", EXAMPLE]).map(drop)
 }
 
-fn signal(pid: u32, signal: Signal) -> Result<()> {
+pub fn signal(pid: u32, signal: Signal) -> Result<()> {
     Ok(kill(Pid::from_raw(pid.try_into()?), signal)?)
 }

@@ -6,10 +6,12 @@
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use balsa_base::task::SpawnBoxed;
-use balsa_client::{Client, ClientConfig};
+use balsa_client::{Client, ClientConfig, Reflector, Scope, Store};
 use futures::future::BoxFuture;
+use k8s_openapi::api::core::v1::Node;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -17,13 +19,11 @@ use tracing::{error, warn};
 
 use crate::announce::{self, Contact};
 use crate::args::Args;
-use crate::dns::{self, DnsConfig, Upstreams, Zone};
+use crate::dns::{self, Resolver, Upstreams, Zone};
 use crate::pod_network::cni::folders::Folders;
 use crate::pod_network::{self, NetworkConfig};
 use crate::policy::{self, Enforcer, Policies};
-use crate::proxy::{self, Balanced, Feed, NodeView, Proxy, ProxyMode};
-
-const DNS_PORT: u16 = 53;
+use crate::proxy::{self, Balanced, DNS_PORT, DnsRedirect, Feed, NodeView, Proxy, ProxyMode};
 
 pub struct Config {
     pub args: Args,
@@ -113,7 +113,18 @@ async fn start_enabled(
     shutdown: &CancellationToken,
 ) -> Result<Option<watch::Receiver<Balanced>>, Error> {
     let own = config.proxy_client.clone().map(Client::for_node).transpose()?;
-    let mut feed = Feed::new(own.as_ref().unwrap_or(client));
+    let proxy_client = own.as_ref().unwrap_or(client);
+    let mut feed = Feed::new(proxy_client);
+    let has_own_network = config.args.network_mode().is_own();
+    let mut nodes = if has_own_network {
+        Reflector::<Node>::new(client.clone(), Scope::default())
+    } else {
+        Reflector::<Node>::new(proxy_client.clone(), Scope::default()).trim(dns::trim_node)
+    };
+    let dns = match dns_address(config) {
+        Some(address) => Some(bind_dns(config, address, client, &mut feed, nodes.store()).await?),
+        None => None,
+    };
     let proxy = match config.args.proxy_mode {
         ProxyMode::None => {
             if let Err(error) = proxy::remove().await {
@@ -121,13 +132,15 @@ async fn start_enabled(
             }
             None
         }
-        mode => Some(Proxy::open_in(mode, &config.args.proxy, node_view(config), &mut feed).await?),
+        mode => {
+            let redirect = dns.as_ref().and_then(|dns| dns.redirect);
+            Some(Proxy::open_in(mode, &config.args.proxy, node_view(config), redirect, &mut feed).await?)
+        }
     };
-    let dns = match dns_address(config) {
-        Some(address) => Some(bind_dns(config, address, &mut feed).await?),
-        None => None,
-    };
-    pod_network::start(network_config(config), client, tasks, shutdown).await?;
+    pod_network::start(network_config(config), client, &mut nodes, tasks, shutdown).await?;
+    if has_own_network || dns.is_some() {
+        tasks.spawn(nodes.run(shutdown.clone()));
+    }
     if proxy.is_some() || dns.is_some() {
         tasks.spawn(feed.services.run(shutdown.clone()));
         tasks.spawn(feed.slices.run(shutdown.clone()));
@@ -140,9 +153,10 @@ async fn start_enabled(
         tasks.spawn_boxed(proxy.run(shutdown.clone()));
     }
     if let Some(dns) = dns {
+        tasks.spawn_boxed(shutdown.clone().run_until_cancelled_owned(dns.custom.run()));
         let shutdown = shutdown.clone();
         tasks.spawn_boxed(async move {
-            if let Err(stopped) = dns.run(shutdown).await {
+            if let Err(stopped) = dns.server.run(shutdown).await {
                 error!(error = &stopped as &dyn std::error::Error, "cluster DNS ended");
             }
         });
@@ -155,7 +169,21 @@ fn dns_address(config: &Config) -> Option<IpAddr> {
     config.cluster_dns.iter().copied().min_by_key(IpAddr::is_ipv6).filter(|_| config.args.serve_dns)
 }
 
-async fn bind_dns(config: &Config, address: IpAddr, feed: &mut Feed) -> Result<dns::Server, Error> {
+/// Cluster DNS that is bound, but not yet serving.
+struct BoundDns {
+    server: dns::Server,
+    custom: dns::Follower,
+    /// The redirect that the proxy must install, unless the server listens on port 53.
+    redirect: Option<DnsRedirect>,
+}
+
+async fn bind_dns(
+    config: &Config,
+    address: IpAddr,
+    client: &Client,
+    feed: &mut Feed,
+    nodes: Store<Node>,
+) -> Result<BoundDns, Error> {
     pod_network::ensure_local_address(address).await?;
     let zone = Zone {
         domain: config.cluster_domain.clone(),
@@ -164,8 +192,20 @@ async fn bind_dns(config: &Config, address: IpAddr, feed: &mut Feed) -> Result<d
         slices: feed.slices.store().into(),
     };
     let upstreams = Upstreams::from_resolv_conf(config.resolv_conf.clone(), vec![address]);
-    let listen = SocketAddr::from((address, DNS_PORT));
-    Ok(dns::Server::bind(DnsConfig { listen }, zone, upstreams).await?)
+    let custom = dns::Follower::new(client.clone(), dns::Cluster { domain: zone.domain.clone(), address });
+    let resolver = Arc::new(Resolver::new(zone, upstreams, nodes, custom.rules()));
+    if config.args.proxy_mode != ProxyMode::None {
+        let redirect = DnsRedirect(address);
+        match dns::Server::bind_resolver(redirect.listener(), resolver.clone()).await {
+            Ok(server) => return Ok(BoundDns { server, custom, redirect: Some(redirect) }),
+            Err(error) => warn!(
+                error = &error as &dyn std::error::Error,
+                "cluster DNS takes port 53 instead, which no other server or host port may then use"
+            ),
+        }
+    }
+    let server = dns::Server::bind_resolver(SocketAddr::new(address, DNS_PORT), resolver).await?;
+    Ok(BoundDns { server, custom, redirect: None })
 }
 
 fn node_view(config: &Config) -> NodeView {

@@ -25,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 use super::PATIENCE;
 
 const WATCH: &str = "/balsa.resources.v1.Resources/Watch";
-const DNS_PORT: u16 = 53;
+const DNS_PORT: u16 = 10253;
 /// More than the node's port takes from all anonymous clients.
 const SILENT_SESSIONS: usize = 600;
 const STALLED_PER_METHOD: usize = 16;

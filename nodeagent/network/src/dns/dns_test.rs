@@ -19,21 +19,21 @@ use super::upstream::servers_of;
 use super::{DnsConfig, Server, Upstreams, Zone};
 use crate::proxy::{Packed, PackedStore};
 
-fn object<K: DeserializeOwned>(namespace: &str, name: &str, mut value: Value) -> (ObjectKey, K) {
+pub fn object<K: DeserializeOwned>(namespace: &str, name: &str, mut value: Value) -> (ObjectKey, K) {
     value["metadata"]["name"] = name.into();
     value["metadata"]["namespace"] = namespace.into();
     (ObjectKey::new(namespace, name), serde_json::from_value(value).expect("object"))
 }
 
-fn service(namespace: &str, name: &str, spec: Value) -> (ObjectKey, Service) {
+pub fn service(namespace: &str, name: &str, spec: Value) -> (ObjectKey, Service) {
     object(namespace, name, json!({"spec": spec}))
 }
 
-fn external_name(namespace: &str, name: &str, target: &str) -> (ObjectKey, Service) {
+pub fn external_name(namespace: &str, name: &str, target: &str) -> (ObjectKey, Service) {
     service(namespace, name, json!({"type": "ExternalName", "externalName": target}))
 }
 
-fn zone() -> Zone {
+pub fn zone() -> Zone {
     let services = vec![
         service(
             "default",
@@ -69,7 +69,7 @@ fn zone() -> Zone {
 }
 
 /// The server ends with the test's runtime.
-async fn serve(zone: Zone, upstreams: Vec<SocketAddr>) -> SocketAddr {
+pub async fn serve(zone: Zone, upstreams: Vec<SocketAddr>) -> SocketAddr {
     let listen = SocketAddr::from(([127, 0, 0, 1], 0));
     let server = Server::bind(DnsConfig { listen }, zone, Upstreams::fixed(upstreams)).await.expect("bound");
     let address = server.address();
@@ -84,7 +84,7 @@ fn query(name: &str, record_type: RecordType) -> Vec<u8> {
     message.to_vec().expect("encoded")
 }
 
-async fn ask(server: SocketAddr, name: &str, record_type: RecordType) -> Message {
+pub async fn ask(server: SocketAddr, name: &str, record_type: RecordType) -> Message {
     let socket = UdpSocket::bind("127.0.0.1:0").await.expect("socket");
     socket.send_to(&query(name, record_type), server).await.expect("sent");
     let mut buffer = [0; 4096];
@@ -92,7 +92,7 @@ async fn ask(server: SocketAddr, name: &str, record_type: RecordType) -> Message
     Message::from_vec(&buffer[..length]).expect("message")
 }
 
-fn text(message: &Message) -> String {
+pub fn text(message: &Message) -> String {
     let mut lines: Vec<String> =
         message.answers.iter().map(|record| format!("{} {}", record.record_type(), record.data)).collect();
     lines.sort();

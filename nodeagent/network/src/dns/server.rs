@@ -1,22 +1,23 @@
 //! The DNS server on the cluster DNS address, over UDP and TCP.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use hickory_proto::op::{Edns, Header, HeaderCounts, Message, Metadata, OpCode, Query, ResponseCode};
-use hickory_proto::rr::{Name, Record, RecordType};
+use balsa_client::Store;
+use hickory_proto::op::{Edns, Header, HeaderCounts, Message, MessageType, Metadata, OpCode, ResponseCode};
+use hickory_proto::rr::Record;
 use hickory_server::net::runtime::Time;
 use hickory_server::server::{Request, RequestHandler, ResponseHandler, ResponseInfo};
 use hickory_server::zone_handler::MessageResponseBuilder;
 use rand::seq::SliceRandom;
 use tokio::net::{TcpListener, UdpSocket};
-use tokio::sync::Semaphore;
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
-use super::{Answer, Upstreams, Zone, tcp};
-use crate::limits::{DNS_FORWARDED, DNS_FORWARDED_PER_CLIENT};
+use super::resolver::{Lookup, Reply, Resolver};
+use super::{Upstreams, Zone, tcp};
 
 /// Largest UDP answer we send: fits every path that carries IPv6 (DNS flag day 2020).
 const UDP_PAYLOAD_BYTES: u16 = 1232;
@@ -49,18 +50,18 @@ pub struct Server {
 impl Server {
     /// `listen` must be an address of this host (see `network::ensure_local_address`). Port 0 takes any.
     pub async fn bind(config: DnsConfig, zone: Zone, upstreams: Upstreams) -> Result<Self, Error> {
+        let no_nodes = Store::fixed(Vec::new(), Vec::new());
+        let no_rules = watch::channel(Some(Arc::default())).1;
+        Self::bind_resolver(config.listen, Arc::new(Resolver::new(zone, upstreams, no_nodes, no_rules))).await
+    }
+
+    pub(crate) async fn bind_resolver(listen: SocketAddr, resolver: Arc<Resolver>) -> Result<Self, Error> {
         let listen_error = |address, source| Error::Listen { address, source };
-        let tcp =
-            TcpListener::bind(config.listen).await.map_err(|source| listen_error(config.listen, source))?;
+        let tcp = TcpListener::bind(listen).await.map_err(|source| listen_error(listen, source))?;
         // With port 0 both must share the port that the first one got.
-        let address = tcp.local_addr().map_err(|source| listen_error(config.listen, source))?;
+        let address = tcp.local_addr().map_err(|source| listen_error(listen, source))?;
         let udp = UdpSocket::bind(address).await.map_err(|source| listen_error(address, source))?;
-        let handler = Handler(Arc::new(Resolver {
-            zone,
-            upstreams,
-            forwarded: Semaphore::new(DNS_FORWARDED),
-            forwarded_by_client: std::array::from_fn(|_| Semaphore::new(DNS_FORWARDED_PER_CLIENT)),
-        }));
+        let handler = Handler(resolver);
         let mut inner = hickory_server::Server::new(handler.clone());
         inner.register_socket(udp);
         Ok(Self { inner, tcp, handler, udp_address: address })
@@ -82,24 +83,6 @@ impl Server {
 #[derive(Clone)]
 struct Handler(Arc<Resolver>);
 
-struct Resolver {
-    zone: Zone,
-    upstreams: Upstreams,
-    forwarded: Semaphore,
-    /// By the last byte of the client's address, in which the pods of a node usually differ.
-    forwarded_by_client: [Semaphore; 256],
-}
-
-/// What goes out, whoever knew it.
-#[derive(Default)]
-struct Reply {
-    code: ResponseCode,
-    is_authoritative: bool,
-    answers: Vec<Record>,
-    authorities: Vec<Record>,
-    additionals: Vec<Record>,
-}
-
 #[async_trait]
 impl RequestHandler for Handler {
     async fn handle_request<R: ResponseHandler, T: Time>(
@@ -108,7 +91,7 @@ impl RequestHandler for Handler {
         response: R,
     ) -> ResponseInfo {
         let began = tokio::time::Instant::now();
-        let mut reply = self.0.reply(request).await;
+        let mut reply = self.reply(request).await;
         crate::metrics::dns_answered(began.elapsed(), reply.code.into());
         shuffle(&mut reply.answers);
         send(request, response, &reply).await
@@ -125,72 +108,28 @@ fn shuffle(answers: &mut [Record]) {
     }
 }
 
-impl Resolver {
+impl Handler {
     async fn reply(&self, request: &Request) -> Reply {
         if request.metadata.op_code != OpCode::Query {
-            return Reply { code: ResponseCode::NotImp, ..Reply::default() };
+            return Reply::error(ResponseCode::NotImp);
         }
-        let Ok(info) = request.request_info() else {
-            return Reply { code: ResponseCode::FormErr, ..Reply::default() };
-        };
-        let (record_type, client) = (info.query.query_type(), request.src().ip());
-        match self.zone.answer(&info.query.name().to_string(), record_type) {
-            Answer::Foreign => self.forward(request.as_slice(), client).await,
-            Answer::External { records, target } => self.chase(records, target, record_type, client).await,
-            Answer::Ours { code, records, additionals, authorities } => {
-                Reply { code, is_authoritative: true, answers: records, authorities, additionals }
-            }
-        }
+        let Ok(info) = request.request_info() else { return Reply::error(ResponseCode::FormErr) };
+        let query = info.query.original().clone();
+        self.0.resolve(Lookup { query, flags: upstream_flags(request), client: request.src().ip() }).await
     }
+}
 
-    async fn forward(&self, query: &[u8], client: IpAddr) -> Reply {
-        let last_byte = match client {
-            IpAddr::V4(address) => address.octets()[3],
-            IpAddr::V6(address) => address.octets()[15],
-        };
-        let own = self.forwarded_by_client[usize::from(last_byte)].try_acquire();
-        let Ok(_permits) = own.and_then(|own| Ok((own, self.forwarded.try_acquire()?))) else {
-            return Reply { code: ResponseCode::Refused, ..Reply::default() };
-        };
-        match self.upstreams.ask(query).await {
-            Some(answer) => Reply {
-                code: answer.metadata.response_code,
-                is_authoritative: false,
-                answers: answer.answers,
-                authorities: answer.authorities,
-                additionals: answer.additionals,
-            },
-            None => Reply { code: ResponseCode::ServFail, ..Reply::default() },
-        }
-    }
-
-    /// Stub resolvers do not follow a CNAME by themselves, so the target's records go with it.
-    async fn chase(
-        &self,
-        cname: Vec<Record>,
-        target: Name,
-        record_type: RecordType,
-        client: IpAddr,
-    ) -> Reply {
-        let mut reply = Reply { is_authoritative: true, answers: cname, ..Reply::default() };
-        if record_type == RecordType::CNAME {
-            return reply;
-        }
-        match self.zone.answer(&target.to_string(), record_type) {
-            Answer::Ours { records, .. } | Answer::External { records, .. } => reply.answers.extend(records),
-            Answer::Foreign => {
-                let mut query = Message::query();
-                query.add_query(Query::query(target, record_type));
-                query.metadata.recursion_desired = true;
-                if let Ok(bytes) = query.to_vec() {
-                    let found = self.forward(&bytes, client).await;
-                    reply.answers.extend(found.answers);
-                    reply.authorities = found.authorities;
-                }
-            }
-        }
-        reply
-    }
+/// Leaves out the client's id and EDNS options, so that all clients can share the answer.
+fn upstream_flags(request: &Request) -> Message {
+    let mut message = Message::new(0, MessageType::Query, OpCode::Query);
+    message.metadata.recursion_desired = request.metadata.recursion_desired;
+    message.metadata.checking_disabled = request.metadata.checking_disabled;
+    message.edns = request.edns.as_ref().map(|asked| {
+        let mut edns = Edns::new();
+        edns.set_max_payload(UDP_PAYLOAD_BYTES).set_dnssec_ok(asked.flags().dnssec_ok);
+        edns
+    });
+    message
 }
 
 async fn send<R: ResponseHandler>(request: &Request, mut response: R, reply: &Reply) -> ResponseInfo {

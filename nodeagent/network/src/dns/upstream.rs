@@ -2,20 +2,25 @@
 //!
 //! Each server is asked once, in order, over UDP with an id of our own; a cut-off answer is asked for again over
 //! TCP. Our own addresses are left out, since asking them would be a loop.
+//!
+//! A server that fails is asked last until it answers a probe. Only queries start probes, so an idle node sends none.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
+use std::sync::{Arc, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use hickory_proto::op::{Message, MessageType};
+use hickory_proto::op::{Message, MessageType, Query};
+use hickory_proto::rr::{Name, RecordType};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, UdpSocket};
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
-const PORT: u16 = 53;
-/// Clients give up after 5 s, so two servers must fit.
-const SERVER_TIMEOUT: Duration = Duration::from_secs(2);
+use super::health::Health;
+use crate::limits::{DNS_FORWARD_TIMEOUT, DNS_SERVER_TIMEOUT};
+use crate::proxy::DNS_PORT;
+
 /// As many servers as the C library reads.
 const MAX_SERVERS: usize = 3;
 /// Largest UDP answer: Ethernet's MTU without headers leaves no larger one.
@@ -27,7 +32,12 @@ pub struct Upstreams {
     source: Source,
     own: Vec<IpAddr>,
     read: Mutex<Option<(Instant, Vec<SocketAddr>)>>,
+    health: SharedHealth,
+    id: u64,
 }
+
+#[derive(Clone, Default)]
+struct SharedHealth(Arc<std::sync::Mutex<Health>>);
 
 enum Source {
     ResolvConf(PathBuf),
@@ -37,21 +47,38 @@ enum Source {
 impl Upstreams {
     /// Servers named in `path`, read anew as it changes, without `own`.
     pub fn from_resolv_conf(path: PathBuf, own: Vec<IpAddr>) -> Self {
-        Self { source: Source::ResolvConf(path), own, read: Mutex::new(None) }
+        Self::new(Source::ResolvConf(path), own)
     }
 
     pub fn fixed(servers: Vec<SocketAddr>) -> Self {
-        Self { source: Source::Fixed(servers), own: Vec::new(), read: Mutex::new(None) }
+        Self::new(Source::Fixed(servers), Vec::new())
+    }
+
+    fn new(source: Source, own: Vec<IpAddr>) -> Self {
+        Self { source, own, read: Mutex::new(None), health: SharedHealth::default(), id: rand::random() }
+    }
+
+    /// Tells the cached answers of these servers from those of others.
+    pub(super) fn id(&self) -> u64 {
+        self.id
     }
 
     /// The first usable answer to `query`, a whole DNS message.
     pub async fn ask(&self, query: &[u8]) -> Option<Message> {
-        for server in self.servers().await {
-            if let Ok(Ok(answer)) = timeout(SERVER_TIMEOUT, exchange(server, query)).await {
-                return Some(answer);
+        let mut servers = self.servers().await;
+        self.health.lock().sort(&mut servers);
+        let asking = async {
+            for server in &servers {
+                if servers.len() > 1 {
+                    self.health.start_probes();
+                }
+                if let Some(answer) = self.health.ask(*server, query).await {
+                    return Some(answer);
+                }
             }
-        }
-        None
+            None
+        };
+        timeout(DNS_FORWARD_TIMEOUT, asking).await.ok().flatten()
     }
 
     async fn servers(&self) -> Vec<SocketAddr> {
@@ -76,13 +103,41 @@ impl Upstreams {
     }
 }
 
+impl SharedHealth {
+    fn lock(&self) -> MutexGuard<'_, Health> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn ask(&self, server: SocketAddr, query: &[u8]) -> Option<Message> {
+        let answer = timeout(DNS_SERVER_TIMEOUT, exchange(server, query)).await.ok().and_then(Result::ok);
+        match answer {
+            Some(_) => self.lock().answered(server),
+            None => self.lock().failed(server, Instant::now()),
+        }
+        answer
+    }
+
+    /// Asks for the name servers of the root zone, as CoreDNS does. Any answer counts, also a refusal.
+    fn start_probes(&self) {
+        for server in self.lock().take_due(Instant::now()) {
+            let health = self.clone();
+            balsa_base::task::spawn(async move {
+                let mut probe = Message::query();
+                probe.add_query(Query::query(Name::root(), RecordType::NS));
+                probe.metadata.recursion_desired = true;
+                health.ask(server, &probe.to_vec().expect("this query has an encoding")).await;
+            });
+        }
+    }
+}
+
 pub fn servers_of(resolv_conf: &str, own: &[IpAddr]) -> Vec<SocketAddr> {
     resolv_conf
         .lines()
         .filter_map(|line| line.trim().strip_prefix("nameserver")?.split_whitespace().next()?.parse().ok())
         .filter(|address: &IpAddr| !own.contains(address))
         .take(MAX_SERVERS)
-        .map(|address| SocketAddr::new(address, PORT))
+        .map(|address| SocketAddr::new(address, DNS_PORT))
         .collect()
 }
 

@@ -4,7 +4,7 @@ use ipnet::IpNet;
 
 use super::rule::{Probe, Sender};
 use super::survey::{Firewall, Kind, firewalls};
-use crate::proxy::Error;
+use crate::proxy::{DNS_LISTEN_PORT, Error};
 
 /// Inbound traffic that the firewall must allow.
 pub struct Traffic {
@@ -66,7 +66,8 @@ impl Firewall {
                 ("forward", 's', "route allow from"),
                 ("forward", 'd', "route allow to"),
             ] {
-                let chains = self.blockers(hook, Probe { sender, pods, protocol: "udp", port: 53 });
+                let chains =
+                    self.blockers(hook, Probe { sender, pods, protocol: "udp", port: DNS_LISTEN_PORT });
                 commands.extend(chains.into_iter().map(|chain| match &self.kind {
                     // The agent's policies only wait for the reload.
                     Kind::Firewalld if traffic.has_own_network => String::new(),

@@ -5,7 +5,7 @@ use std::io;
 use std::time::Duration;
 
 use balsa_base::causes::with_causes;
-use balsa_client::{Client, Event, ObjectRef, Patch, Reflector, Scope, Store};
+use balsa_client::{Client, Event, ObjectRef, Patch, Reflector, Store};
 use k8s_openapi::api::core::v1::Node;
 use serde_json::json;
 use tokio::sync::mpsc::Receiver;
@@ -35,10 +35,11 @@ pub struct Network {
     openings: watch::Sender<Openings>,
 }
 
-/// Starts what `--pod-network` asks for.
+/// Starts what `--pod-network` asks for. The caller runs `nodes`.
 pub(crate) async fn start(
     config: NetworkConfig,
     client: &Client,
+    nodes: &mut Reflector<Node>,
     tasks: &TaskTracker,
     shutdown: &CancellationToken,
 ) -> Result<(), Error> {
@@ -51,10 +52,8 @@ pub(crate) async fn start(
     }
     if config.mode.is_own() {
         wiring::prepare(&config.cni_config_directory.join(conflist::FILE_NAME)).await?;
-        let mut nodes = Reflector::<Node>::new(client.clone(), Scope::default());
-        let mut network = Network { client: Some(client.clone()), ..Network::open(config, &mut nodes)? };
+        let mut network = Network { client: Some(client.clone()), ..Network::open(config, nodes)? };
         network.host.prepare_encryption().await?;
-        tasks.spawn(nodes.run(shutdown.clone()));
         tasks.spawn(network.run(shutdown.clone()));
     }
     Ok(())

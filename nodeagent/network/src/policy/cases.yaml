@@ -70,7 +70,13 @@
     - policyTypes: [Egress]
       egress: [{to: [{namespaceSelector: {matchLabels: {name: kube-system}}, podSelector: {matchLabels: {k8s-app: kube-dns}}}]}]
   open: [a dns 53/udp, a dns 53]
-  shut: [a node 53, a dns 80, a far 53/udp]
+  shut: [a node 53, a dns 80, a dns 10253, a far 53/udp]
+- name: DNS is judged by port 53, whichever port its server has
+  policies:
+    - {podSelector: {matchLabels: {app: a}}, policyTypes: [Egress], egress: [{ports: [{port: 53, protocol: UDP}, {port: 1024, endPort: 65535}]}]}
+    - {podSelector: {matchLabels: {app: b}}, policyTypes: [Egress], egress: [{ports: [{port: dns-tcp}]}]}
+  open: [a dns 53/udp, b dns 53, c dns 53, c dns 53/udp]
+  shut: [a dns 53, b dns 53/udp]
 - name: the last policy goes
   policies: []
   open: [a b 80, a node 80]

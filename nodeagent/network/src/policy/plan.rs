@@ -282,6 +282,28 @@ impl<'a> Pods<'a> {
     }
 }
 
+impl Side {
+    /// The isolated pods that no policy lets reach this port.
+    pub fn shut_out(&self, address: IpAddr, protocol: &'static str, port: u16) -> BTreeSet<IpAddr> {
+        let opens =
+            |one: &Allowance| one.peers.contains(&address) && one.ports.contains(address, protocol, port);
+        let opening = self.policies.iter().filter(|policy| policy.allowed.iter().any(opens));
+        &self.isolated - &opening.flat_map(|policy| &policy.subjects).copied().collect()
+    }
+}
+
+impl Ports {
+    fn contains(&self, address: IpAddr, protocol: &'static str, port: u16) -> bool {
+        match self {
+            Self::Any => true,
+            Self::Ranges { protocol: own, ranges } => {
+                *own == protocol && ranges.iter().any(|(first, last)| (*first..=*last).contains(&port.into()))
+            }
+            Self::Named(ports) => ports.contains(&(address, protocol, port)),
+        }
+    }
+}
+
 impl Addresses {
     fn contains(&self, address: &IpAddr) -> bool {
         match self {

@@ -18,7 +18,7 @@ use super::plan::{Plan, World, plan};
 use super::rules;
 use super::table::{self, Table};
 use crate::limits::POLICY_RULES_PER_NAMESPACE;
-use crate::proxy::{apply_rules, tool};
+use crate::proxy::{DNS_LISTEN_PORT, apply_rules, tool};
 
 /// Name, subnet and number of each address. `far` is a pod of another node, and `dns` an address of the node.
 const HOSTS: [(&str, u8, u8); 6] =
@@ -86,6 +86,8 @@ struct Servers {
     /// By namespace and port.
     tcp: BTreeMap<(RawFd, u16), TcpListener>,
     udp: BTreeMap<SocketAddr, UdpSocket>,
+    /// Port 53 of `dns` is translated, as by the proxy.
+    is_dns_redirected: bool,
 }
 
 impl Hosts {
@@ -131,18 +133,22 @@ impl Hosts {
         let (to, families) = to.strip_suffix("%link").map_or((to, 0..2), |to| (to, 2..3));
         let connect = |address: &IpAddr| {
             let mut address = SocketAddr::new(*address, port.trim_end_matches("/udp").parse().unwrap());
-            let place = (self.enter(to), address.port());
-            servers.tcp.entry(place).or_insert_with(|| TcpListener::bind(("::", address.port())).unwrap());
+            let mut real = address;
+            if servers.is_dns_redirected && to == "dns" && address.port() == 53 {
+                real.set_port(DNS_LISTEN_PORT);
+            }
+            let place = (self.enter(to), real.port());
+            servers.tcp.entry(place).or_insert_with(|| TcpListener::bind(("::", real.port())).unwrap());
             let receiver = port
                 .ends_with("/udp")
-                .then(|| servers.udp.entry(address).or_insert_with(|| UdpSocket::bind(address).unwrap()));
+                .then(|| servers.udp.entry(real).or_insert_with(|| UdpSocket::bind(real).unwrap()));
             self.enter(from);
             if let (SocketAddr::V6(address), Ok(link)) = (&mut address, nix::net::if_::if_nametoindex("eth0"))
             {
                 address.set_scope_id(link);
             }
             match receiver {
-                Some(receiver) => exchange(receiver, patience).is_ok(),
+                Some(receiver) => exchange(receiver, address, patience).is_ok(),
                 None => TcpStream::connect_timeout(&address, patience).is_ok(),
             }
         };
@@ -150,12 +156,28 @@ impl Hosts {
     }
 }
 
-fn exchange(receiver: &UdpSocket, patience: Duration) -> std::io::Result<usize> {
+fn exchange(receiver: &UdpSocket, address: SocketAddr, patience: Duration) -> std::io::Result<usize> {
     let sender = UdpSocket::bind("[::]:0").unwrap();
     [&sender, receiver].iter().try_for_each(|socket| socket.set_read_timeout(Some(patience)))?;
-    sender.send_to(b"?", receiver.local_addr()?)?;
+    sender.send_to(b"?", address)?;
     receiver.send_to(b"!", receiver.recv_from(&mut [0])?.1)?;
     sender.recv(&mut [0])
+}
+
+async fn redirect_dns(is_on: bool) {
+    let mut script = "add table inet proxy\ndelete table inet proxy\n".to_owned();
+    if is_on {
+        let [four, six, _] = addresses("dns");
+        script += "table inet proxy { chain dns { type nat hook prerouting priority -101;\n";
+        for (ip, address) in [("ip", four), ("ip6", six)] {
+            let listener = SocketAddr::new(address, DNS_LISTEN_PORT);
+            for protocol in ["udp", "tcp"] {
+                script += &format!("{ip} daddr {address} {protocol} dport 53 dnat {ip} to {listener}\n");
+            }
+        }
+        script += "}; }\n";
+    }
+    apply_rules(&script).await.unwrap();
 }
 
 fn add_addresses(host: &str, link: &str) {
@@ -193,6 +215,8 @@ async fn connections_are_open_or_shut_as_the_policies_say() {
             written.unwrap_or_else(|error| panic!("{}: {error}\n{text:.5000}", case.name));
             assert_eq!(table::is_in_place().await, !table.is_empty());
             in_force = table;
+            servers.is_dns_redirected = is_restart;
+            redirect_dns(is_restart).await;
             // The kernel answers within the call that sends, so a short silence means a drop.
             for (lines, is_open, patience) in [(&case.open, true, 30_000), (&case.shut, false, 20)] {
                 for line in lines.iter().filter(|_| pods.len() > 1) {

@@ -14,7 +14,7 @@ use std::net::IpAddr;
 use super::plan::{Addresses, Allowance, Plan, PolicyRules, Ports, Side};
 use super::table::{Set, Table};
 use crate::pod_network::BRIDGE;
-use crate::proxy::content_name;
+use crate::proxy::{DNS_LISTEN_PORT, DNS_PORT, content_name};
 
 /// nft refuses a longer comment.
 const COMMENT_BYTES: usize = 127;
@@ -47,6 +47,7 @@ pub fn table(plan: &Plan) -> Table {
     let mut table = Table::default();
     if !(plan.ingress.isolated.is_empty() && plan.egress.isolated.is_empty()) {
         add_hooks(&mut table, &plan.dns);
+        add_redirected_dns(&mut table, plan);
         add_side(&mut table, &plan.ingress, INGRESS);
         add_side(&mut table, &plan.egress, EGRESS);
     }
@@ -60,7 +61,10 @@ pub fn table(plan: &Plan) -> Table {
 fn add_hooks(table: &mut Table, dns: &[IpAddr]) {
     // Every server of the node that listens on all addresses would answer there, too.
     let only_dns = |dns: &IpAddr| {
-        format!("{} daddr {dns} th dport != 53 counter drop\n", FAMILIES[usize::from(dns.is_ipv6())].word)
+        let to_dns = format!("{} daddr {dns} th dport", FAMILIES[usize::from(dns.is_ipv6())].word);
+        format!(
+            "{to_dns} {DNS_LISTEN_PORT} ct status dnat goto to-dns\n{to_dns} != {DNS_PORT} counter drop\n"
+        )
     };
     let only_dns: String = dns.iter().map(only_dns).collect();
     let always = "ct state established,related accept
@@ -93,6 +97,20 @@ fn add_hooks(table: &mut Table, dns: &[IpAddr]) {
         ("to-node", &to_node),
     ];
     table.chains.extend(chains.map(|(name, rules)| (name.to_owned(), rules.to_owned())));
+}
+
+/// The proxy has changed the port of these packets, so the verdict for port 53 is computed here and not by the policies' chains.
+fn add_redirected_dns(table: &mut Table, plan: &Plan) {
+    let mut rules = Vec::new();
+    for &dns in &plan.dns {
+        let family = FAMILIES[usize::from(dns.is_ipv6())];
+        for protocol in ["udp", "tcp"] {
+            let pods = plan.egress.shut_out(dns, protocol, DNS_PORT);
+            let pods = add_pods(table, &format!("no-dns-{protocol}"), &pods, family);
+            rules.push(format!("meta l4proto {protocol} {} saddr {pods} counter drop", family.word));
+        }
+    }
+    table.chains.insert("to-dns".to_owned(), rules.join("\n"));
 }
 
 fn add_side(table: &mut Table, side: &Side, direction: Direction) {

@@ -54,10 +54,12 @@ async fn delete_stale(config: &RuleConfig, ledger: &Ledger, fronts: &BTreeSet<Fr
         let node_port =
             own.contains(&asked.ip()).then(|| Front { address: config.family.unspecified(), ..exact });
         let candidates = || std::iter::once(exact).chain(node_port);
+        let is_redirected =
+            config.dns_redirect.is_some_and(|dns| dns.udp_front() == exact && dns.listener() == answering);
         if candidates().any(|front| fronts.contains(&front))
             && !candidates()
                 .find_map(|front| ledger.route(&front))
-                .is_some_and(|route| route.keeps(&answering))
+                .map_or(is_redirected, |route| route.keeps(&answering))
         {
             stale.insert((asked, answering));
         }

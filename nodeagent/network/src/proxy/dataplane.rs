@@ -10,7 +10,7 @@ use super::model::{Change, Family, Front, Model};
 use super::nftables::Layout;
 use super::settings::RuleConfig;
 use super::tally::Tally;
-use super::{Error, ProxyMode, conntrack, iptables, ipvs, nftables};
+use super::{DnsRedirect, Error, ProxyMode, conntrack, iptables, ipvs, nftables};
 
 /// The mode that is in use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,7 +57,7 @@ pub struct Dataplane {
 
 enum Kernel {
     Unknown,
-    /// A family gets no rules before it has a Service.
+    /// A family gets no rules before it has a Service or the redirect of DNS.
     Empty,
     Written(Tally),
 }
@@ -76,7 +76,11 @@ impl Dataplane {
     /// Takes the routes of this family from the plan of one Service.
     pub fn set(&mut self, service: &Arc<str>, model: &Model) {
         let routes = model.routes.values().filter(|route| self.config.family.has(route.front.address));
-        self.ledger.set(service, routes.cloned().collect());
+        let routes = routes.cloned().map(|route| match self.config.dns_redirect {
+            Some(redirect) => redirect.applied_to(route),
+            None => route,
+        });
+        self.ledger.set(service, routes.collect());
     }
 
     pub fn needs_rewrite(&self) -> bool {
@@ -133,10 +137,11 @@ impl Dataplane {
     async fn rewrite(&mut self) -> Result<Kernel, Error> {
         let (family, mut tally) = (self.config.family, Tally::default());
         let all = Change { old: Vec::new(), new: self.ledger.routes() };
-        if all.new.is_empty() {
+        if all.new.is_empty() && self.config.dns_redirect.is_none() {
             return remove_except(None, family).await.map(|()| Kernel::Empty);
         }
         self.unsettled.extend(conntrack::touched(&all));
+        self.unsettled.extend(self.config.dns_redirect.map(DnsRedirect::udp_front));
         if self.backend == Backend::Ipvs {
             ipvs::rewrite(&self.config, &mut tally, &all).await?;
         }

@@ -12,6 +12,7 @@
 mod balanced;
 mod conntrack;
 mod dataplane;
+mod dns_redirect;
 mod endpoints;
 mod feed;
 mod health;
@@ -38,6 +39,7 @@ mod zone;
 
 pub use self::balanced::Balanced;
 pub use self::dataplane::remove;
+pub(crate) use self::dns_redirect::{DNS_LISTEN_PORT, DNS_PORT, DnsRedirect};
 pub use self::feed::{Feed, service_of};
 pub use self::health::serve_health_ports;
 pub use self::model::{Model, Protocol};

@@ -23,8 +23,11 @@ use super::dataplane::{Backend, Dataplane};
 use super::endpoints::has_zone_hints;
 use super::model::{Family, Model};
 use super::plan::{NodeView, is_for_another_proxy, plan};
+use super::settings::RuleConfig;
 use super::zone::ZoneWatch;
-use super::{BY_SERVICE, Error, Feed, Packed, PackedStore, ProxyMode, ProxySettings, RulesetWatch};
+use super::{
+    BY_SERVICE, DnsRedirect, Error, Feed, Packed, PackedStore, ProxyMode, ProxySettings, RulesetWatch,
+};
 
 /// The least pause between two transactions.
 const PAUSE: Duration = Duration::from_millis(25);
@@ -57,17 +60,21 @@ pub struct Proxy {
 impl Proxy {
     /// Opens the proxy with its default settings. Fails if this machine supports no mode.
     pub async fn open(node: NodeView, feed: &mut Feed) -> Result<Self, Error> {
-        Self::open_in(ProxyMode::Nftables, &ProxySettings::default(), node, feed).await
+        Self::open_in(ProxyMode::Nftables, &ProxySettings::default(), node, None, feed).await
     }
 
     pub(crate) async fn open_in(
         mode: ProxyMode,
         settings: &ProxySettings,
         node: NodeView,
+        dns_redirect: Option<DnsRedirect>,
         feed: &mut Feed,
     ) -> Result<Self, Error> {
         let (backend, tuning) = (Backend::choose(mode).await?, settings.tuning(mode));
-        let configs = Family::ALL.map(|family| settings.rule_config(mode, &node, family));
+        let configs = Family::ALL.map(|family| RuleConfig {
+            dns_redirect: dns_redirect.filter(|redirect| family.has(redirect.0)),
+            ..settings.rule_config(mode, &node, family)
+        });
         let node_port_ranges = configs.iter().flat_map(|config| config.node_port_ranges.clone()).collect();
         Ok(Self {
             services: feed.services.store().into(),

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 
+use super::DnsRedirect;
 use super::model::Family;
 use super::{Error, NodeView};
 
@@ -99,6 +100,7 @@ pub struct RuleConfig {
     /// The node's primary address, if it serves node ports.
     pub primary_address: Option<IpAddr>,
     pub scheduler: String,
+    pub dns_redirect: Option<DnsRedirect>,
 }
 
 impl ProxySettings {
@@ -133,6 +135,7 @@ impl ProxySettings {
             }),
             node_port_ranges: ranges,
             scheduler: self.ipvs_scheduler.clone().unwrap_or_else(|| "rr".to_owned()),
+            dns_redirect: None,
         }
     }
 }

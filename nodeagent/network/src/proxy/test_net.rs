@@ -76,12 +76,16 @@ impl Net {
 
     /// The pod answers each line and datagram with its name and the address that it sees.
     fn serve(&self, pod: &'static str) {
-        let address = (self.family.unspecified(), POD_PORT);
+        self.serve_at(pod, pod, (self.family.unspecified(), POD_PORT).into());
+    }
+
+    /// The same for any host and address. `name` has four letters.
+    pub fn serve_at(&self, host: &str, name: &'static str, address: SocketAddr) {
         let (tcp, udp) =
-            self.within(pod, || (TcpListener::bind(address).unwrap(), UdpSocket::bind(address).unwrap()));
+            self.within(host, || (TcpListener::bind(address).unwrap(), UdpSocket::bind(address).unwrap()));
         thread::spawn(move || {
             while let Ok((stream, peer)) = tcp.accept() {
-                let answer = format!("{pod} saw {}\n", peer.ip());
+                let answer = format!("{name} saw {}\n", peer.ip());
                 thread::spawn(move || {
                     BufReader::new(&stream)
                         .lines()
@@ -91,7 +95,7 @@ impl Net {
         });
         thread::spawn(move || {
             while let Ok((_, peer)) = udp.recv_from(&mut [0]) {
-                udp.send_to(pod.as_bytes(), peer).ok();
+                udp.send_to(name.as_bytes(), peer).ok();
             }
         });
     }
@@ -117,7 +121,7 @@ impl Net {
         self.family.pick(v4.into(), Ipv6Addr::from(0xfd00 << 112 | u128::from(v4.to_bits())).into())
     }
 
-    fn socket_address(&self, text: &str) -> SocketAddr {
+    pub fn socket_address(&self, text: &str) -> SocketAddr {
         let (address, port) = text.split_once(':').unwrap();
         SocketAddr::new(self.address(address.parse().unwrap()), port.parse().unwrap())
     }

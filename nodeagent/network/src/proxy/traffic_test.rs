@@ -5,12 +5,14 @@ use serde_json::{Value, json};
 use super::dataplane::{Backend, Dataplane};
 use super::model::Family;
 use super::proxy_test::{service, slice};
+use super::settings::RuleConfig;
 use super::test_net::{DROPPED, Net, POD_PORT, ask, ask_flow};
-use super::{Model, NodeView, ProxyMode, ProxySettings, RulesetWatch, iptables, ipvs, plan};
+use super::{DnsRedirect, Model, NodeView, ProxyMode, ProxySettings, RulesetWatch, iptables, ipvs, plan};
 
 const POD1: &str = "10.244.0.5";
 const POD2: &str = "10.244.0.6";
 const BOTH: &str = "10.244.0.5 10.244.0.6";
+const DNS: &str = "10.96.0.10:53";
 const MASQUERADED: &[&str] = &["pod1 saw 10.244.0.1", "pod2 saw 10.244.0.1"];
 const FROM_POD1: &[&str] = &["pod1 saw 10.244.0.1", "pod2 saw 10.244.0.5"];
 const REFUSED: &[&str] = &["connection refused"];
@@ -35,6 +37,29 @@ impl<'a> Agent<'a> {
         };
         let config = settings.rule_config(ProxyMode::Auto, &node, net.family);
         Self { net, node, dataplane: Dataplane::new(backend, config) }
+    }
+
+    /// The node answers DNS on 10.96.0.10. Without the redirect, this is an older release.
+    fn start_with_dns(net: &'a Net, backend: Backend, is_redirected: bool) -> Self {
+        let address = net.socket_address(DNS).ip();
+        let node = NodeView { own_service_addresses: vec![address], ..Self::start(net, backend).node };
+        let config = RuleConfig {
+            dns_redirect: is_redirected.then_some(DnsRedirect(address)),
+            ..ProxySettings::default().rule_config(ProxyMode::Auto, &node, net.family)
+        };
+        Self { net, node, dataplane: Dataplane::new(backend, config) }
+    }
+
+    /// Gives the Service at `cluster_ip` the port 53, and one endpoint.
+    async fn serve_dns(&mut self, cluster_ip: &str, endpoint: &str) {
+        let ports =
+            |port| json!(["TCP", "UDP"].map(|name| json!({"name": name, "protocol": name, "port": port})));
+        let endpoint = self.net.socket_address(endpoint);
+        let spec = json!({"clusterIP": self.net.text(cluster_ip), "ports": ports(53)});
+        let slice = slice(cluster_ip, ports(endpoint.port()), &[&endpoint.ip().to_string()]);
+        let model = plan(&service(cluster_ip, spec, json!({})), [&slice].into_iter(), &self.node);
+        self.dataplane.set(&format!("default/{cluster_ip}").into(), &model);
+        self.sync().await;
     }
 
     /// Service N has the fronts 10.96.1.N:80, 203.0.113.N:80 and node port 3000N, for TCP and UDP.
@@ -152,6 +177,53 @@ async fn settings_hold_after_a_flush(net: &Net, backend: Backend) {
     net.expect("outside", "10.244.0.1:30001", REFUSED);
 }
 
+/// `old.` is the DNS server of an older release, `new.` is this one, pod1 stands for CoreDNS, and pod2 has host port 53.
+async fn dns_is_redirected_before_host_ports(net: &Net, backend: Backend) {
+    net.sh("ip addr add 10.96.0.10 dev lo");
+    net.serve_at("node", "old.", net.socket_address(DNS));
+    net.serve_at("node", "new.", net.socket_address("10.96.0.10:10253"));
+    let flows = ["pod1", "node"].map(|from| net.flow(from, DNS));
+    let answers = || flows.each_ref().map(ask_flow);
+    Agent::start_with_dns(net, backend, false).serve(BOTH).await;
+    assert_eq!(answers(), ["old."; 2]);
+
+    let mut agent = Agent::start_with_dns(net, backend, true);
+    agent.sync().await;
+    assert_eq!(answers(), ["new."; 2], "flows follow an upgrade, also before there is a Service");
+    let iptables = net.family.pick("iptables", "ip6tables");
+    let pod2 = net.socket_address("10.244.0.6:8080");
+    let host_port = |verb| {
+        let rule =
+            format!("-m addrtype --dst-type LOCAL -p $protocol --dport 53 -j DNAT --to-destination {pod2}");
+        let rule = format!("{iptables} -w -t nat {verb} $hook {rule}");
+        net.sh(&format!("for hook in PREROUTING OUTPUT; do for protocol in tcp udp; do {rule}; done; done"));
+    };
+    host_port("-A");
+    net.expect("outside", "192.0.2.2:53", &["pod2 saw 192.0.2.9"]);
+    net.expect("pod1", DNS, &["new. saw 10.244.0.5"]);
+    net.expect("node", DNS, &["new. saw 10.96.0.10"]);
+    assert_eq!(ask_flow(&net.flow("pod1", DNS)), "new.");
+
+    if backend == Backend::Ipvs {
+        // IPVS sees a packet only after the host ports.
+        host_port("-D");
+    }
+    agent.serve_dns("10.96.0.10", "10.244.0.5:8080").await;
+    net.expect("pod2", DNS, &["pod1 saw 10.244.0.6"]);
+    assert_eq!(answers(), ["pod1"; 2]);
+    agent.serve_dns("10.96.0.10", DNS).await;
+    assert_eq!(answers(), ["new."; 2]);
+    agent.serve_dns("10.96.0.11", DNS).await;
+    net.expect("pod1", "10.96.0.11:53", &["new. saw 10.244.0.5"]);
+
+    if backend != Backend::Ipvs {
+        host_port("-D");
+    }
+    Agent::start_with_dns(net, backend, false).serve(BOTH).await;
+    net.expect("pod1", DNS, &["old. saw 10.244.0.5"]);
+    assert!(!net.sh("nft list ruleset").contains("10253"), "a rollback leaves no rule");
+}
+
 async fn only_our_rules_are_removed(net: &Net, backend: Backend) {
     let has = |text| net.sh("nft list ruleset; ip route show table all").contains(text);
     let (other, trace) = match backend {
@@ -185,6 +257,7 @@ async fn steps(backend: Backend, family: Family) {
     fronts_lead_where_the_service_says(&net, backend).await;
     endpoints_drain_and_flows_move(&net, backend).await;
     settings_hold_after_a_flush(&net, backend).await;
+    dns_is_redirected_before_host_ports(&net, backend).await;
     only_our_rules_are_removed(&net, backend).await;
 }
 

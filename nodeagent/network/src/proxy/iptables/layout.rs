@@ -11,6 +11,7 @@ use self::Table::{Filter, Nat};
 use crate::proxy::model::{Front, Route};
 use crate::proxy::settings::RuleConfig;
 use crate::proxy::tally::content_name;
+use crate::proxy::{DNS_PORT, DnsRedirect};
 
 pub const PREFIX: &str = "BALSA-SVC-";
 const MARK: &str = "-j MARK --or-mark 0x4000";
@@ -94,6 +95,13 @@ pub fn fixed(config: &RuleConfig) -> Vec<Item> {
         chain(Filter, "REFUSE", &["-p tcp -j REJECT --reject-with tcp-reset", "-j REJECT"]),
         chain(Filter, "CLUSTER-IPS", &[]),
     ];
+    // These follow the routes of `kube-dns`. The jump to this chain is inserted, and the one to host ports is appended.
+    if let Some(redirect) = config.dns_redirect {
+        items.extend(DnsRedirect::PROTOCOLS.map(|protocol| {
+            let query = format!("-d {} -p {protocol} --dport {DNS_PORT}", redirect.0);
+            Item::Rule(Nat, format!("{PREFIX}DNAT {query} -j DNAT --to-destination {}", redirect.listener()))
+        }));
+    }
     for (table, entry) in [(Nat, "DNAT"), (Filter, "CHECK")] {
         items.extend([chain(table, "IPS", &[]), chain(table, "NODEPORTS", &[])]);
         items.extend(config.node_port_ranges.iter().map(|range| {

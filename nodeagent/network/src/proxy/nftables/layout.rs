@@ -9,10 +9,10 @@
 use std::fmt::{self, Display};
 use std::net::SocketAddr;
 
-use crate::proxy::ipvs;
 use crate::proxy::model::{Front, Route};
 use crate::proxy::settings::RuleConfig;
 use crate::proxy::tally::content_name;
+use crate::proxy::{DNS_PORT, DnsRedirect, ipvs};
 
 /// This bit asks for masquerading, as in stock.
 const MARK: &str = "meta mark set meta mark or 0x4000";
@@ -68,6 +68,7 @@ impl Layout<'_> {
             }
         }
         items.extend(self.nat_chains());
+        items.extend(self.config.dns_redirect.into_iter().flat_map(|redirect| self.dns_chains(redirect)));
         items.extend(self.filter_chains());
         items
     }
@@ -97,6 +98,26 @@ impl Layout<'_> {
             hook("nat", "output", -100, vec!["jump services".into()]),
             hook("nat", "postrouting", 100, masquerading),
         ]
+    }
+
+    /// The first translation of a packet is final, and host ports have the priority -100. The DNS address is among the
+    /// ClusterIPs only while `kube-dns` has another server.
+    fn dns_chains(self, redirect: DnsRedirect) -> [Item; 3] {
+        let ip = self.ip();
+        let mut rules = vec![format!("{ip} daddr @cluster-ips goto services")];
+        rules.extend(
+            DnsRedirect::PROTOCOLS
+                .map(|protocol| format!("meta l4proto {protocol} dnat to {}", redirect.listener())),
+        );
+        let entry =
+            |hook| {
+                let mut rules = vec![format!("type nat hook {hook} priority -101;")];
+                rules.extend(DnsRedirect::PROTOCOLS.map(|protocol| {
+                    format!("{ip} daddr {} {protocol} dport {DNS_PORT} goto dns", redirect.0)
+                }));
+                chain(&format!("dns-{hook}"), rules)
+            };
+        [chain("dns", rules), entry("prerouting"), entry("output")]
     }
 
     /// Under the policy `Local`, pods and the node itself still reach all endpoints.
