@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use super::KEY_FILES;
 use super::limits::{SMALL_FILE_BYTES, SMALL_FILES, SNAPSHOT_BYTES};
 use super::spool::Spool;
-use crate::backup::age::{self, Recipient, Secret};
+use crate::backup::age::{self, MissingKey, Recipient, Secret};
 use crate::cluster::machines::shared_config::{self, SharedConfig};
 use crate::cluster::machines::{ClusterSettings, State};
 
@@ -122,8 +122,7 @@ pub fn read(path: &Path, secret: Option<&Secret>, scratch: &Path) -> Result<Chec
     ensure!(metadata.is_file(), "it is not a file; `balsa backup list` shows the backups in a folder");
     let mut file = BufReader::new(File::open(path)?);
     if age::is_encrypted(file.fill_buf()?) {
-        let secret =
-            secret.context("it is encrypted: give the file with the private age key as --identity FILE")?;
+        let secret = secret.ok_or(MissingKey::NotGiven)?;
         let plain = Spool::new(scratch)?;
         age::decrypt(secret, file.take(SNAPSHOT_BYTES), plain.writer()?)?;
         return Ok(Checked { bytes: metadata.len(), ..read(&plain.path(), None, scratch)? });

@@ -1,7 +1,7 @@
 //! The place where backups are kept: a folder, or a prefix in a bucket.
 
-use std::fmt;
 use std::path::{Path, PathBuf};
+use std::{fmt, io};
 
 use anyhow::{Context, Result, ensure};
 use balsa_base::task::spawn_blocking;
@@ -11,7 +11,7 @@ use super::folder;
 use super::name::Name;
 use super::s3::{self, S3};
 use super::spool::{self, Spool};
-use crate::backup::age::Secret;
+use crate::backup::age::{MissingKey, Secret};
 use crate::cluster::machines::digest::Digest;
 
 pub enum Destination {
@@ -23,6 +23,11 @@ pub struct Entry {
     pub name: String,
     pub bytes: u64,
 }
+
+/// The verdict on a file that was read and is bad. No other error says anything about the file.
+#[derive(Debug, thiserror::Error)]
+#[error("{0} is not a usable backup")]
+pub struct Unusable(pub String);
 
 impl Destination {
     pub fn new(place: &str, endpoint: Option<&str>) -> Result<Self> {
@@ -65,7 +70,7 @@ impl Destination {
         written.with_context(|| format!("write to {self}"))
     }
 
-    /// Reads and checks a whole backup, with temporary files in `scratch`.
+    /// Reads and checks a whole backup, with temporary files in `scratch`. A bad one fails with [`Unusable`].
     pub async fn read(&self, name: &str, secret: Option<Secret>, scratch: &Path) -> Result<Checked> {
         let (path, copy) = self.fetch(name, scratch).await?;
         let folder = scratch.to_owned();
@@ -74,15 +79,16 @@ impl Destination {
             archive::read(&path, secret.as_ref(), &folder)
         });
         checked.await?.map_err(|error| {
-            let verdict = if spool::is_to_blame(&error) {
-                format!(
-                    "{self}{name} was not checked, because it cannot be unpacked in {}",
-                    scratch.display()
-                )
+            let location = format!("{self}{name}");
+            if spool::is_to_blame(&error) {
+                let folder = scratch.display();
+                error
+                    .context(format!("{location} was not checked, because it cannot be unpacked in {folder}"))
+            } else if error.is::<MissingKey>() || is_system_error(&error) {
+                error.context(format!("{location} was not checked"))
             } else {
-                format!("{self}{name} is not a usable backup")
-            };
-            error.context(verdict)
+                error.context(Unusable(location))
+            }
         })
     }
 
@@ -110,6 +116,12 @@ impl Destination {
         };
         deleted.with_context(|| format!("delete {self}{name}"))
     }
+}
+
+/// The decoders also report bad data as an `io::Error`, but without an error number.
+fn is_system_error(error: &anyhow::Error) -> bool {
+    let mut causes = error.chain().filter_map(|cause| cause.downcast_ref::<io::Error>());
+    causes.any(|cause| cause.raw_os_error().is_some())
 }
 
 /// Appending a file's name gives its location.

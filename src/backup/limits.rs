@@ -10,6 +10,10 @@ pub const RETRY: Backoff = Backoff { first: Duration::from_secs(4), longest: Dur
 pub const LONGEST_PAUSE: Duration = Duration::from_secs(3600);
 /// An unfinished file of this age has no writer any more.
 pub const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 3600);
+/// The schedule stores at most this many backups in one period that it cannot verify.
+pub const UNVERIFIED_PER_PERIOD: usize = 3;
+/// The names that a machine remembers of such backups. Older ones count as any other.
+pub const UNVERIFIED_NAMES: usize = 1000;
 
 /// A member that runs tells its status in milliseconds.
 pub const STORE_STATUS: Duration = Duration::from_secs(10);
@@ -30,7 +34,12 @@ const _: () = assert!(S3_PART_BYTES as u64 * S3_PARTS as u64 > SNAPSHOT_BYTES);
 pub const S3_PAGES: usize = 100;
 /// Enough for one part at 0.6 Mbit/s.
 pub const S3_CALL: Duration = Duration::from_secs(120);
-pub const S3_ATTEMPTS: usize = 3;
-pub const S3_RETRY: Duration = Duration::from_millis(200);
-/// Covers all attempts of a call, and clocks that differ.
+/// With these pauses and their jitter, the attempts of a call span 16 to 32 seconds.
+pub const S3_ATTEMPTS: u32 = 8;
+pub const S3_RETRY: Backoff = Backoff { first: Duration::from_millis(250), longest: Duration::from_secs(20) };
+/// No attempt begins after this time, so a server that never answers gets three.
+pub const S3_PATIENCE: Duration = Duration::from_secs(300);
+/// Amazon redirects a request once.
+pub const S3_REDIRECTS: usize = 4;
+/// Covers one attempt, and clocks that differ.
 pub const S3_SIGNATURE: Duration = Duration::from_secs(900);

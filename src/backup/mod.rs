@@ -1,7 +1,8 @@
 //! Writes and checks backups, from which `balsa restore` rebuilds a cluster on any machine.
 //!
 //! Promised: a backup is reported only after it was read back from its destination, and older ones are deleted only
-//! then. The file holds every Secret and the keys of the CAs, and is encrypted only if the machine has recipients.
+//! then. A new backup is deleted only if it was read and is bad.
+//! The file holds every Secret and the keys of the CAs, and is encrypted only if the machine has recipients.
 
 pub mod after_restore;
 pub mod age;
@@ -23,6 +24,7 @@ mod s3_mock;
 pub mod schedule;
 pub mod spool;
 pub mod take;
+pub mod unverified;
 mod verbs;
 
 pub use destination::Destination;

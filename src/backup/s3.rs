@@ -2,35 +2,38 @@
 //!
 //! Credentials come from the environment only. URLs carry the signature, so no error or log line quotes one.
 
+mod refusal;
+mod transport;
+
 use std::fmt;
 use std::path::Path;
 
-use anyhow::{Context, Result, anyhow, bail, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use balsa_apiserver::remote::{HttpsClient, Schemes, roots};
 use balsa_base::headroom::Headroom;
+use balsa_base::task::spawn_blocking;
 use bytes::Bytes;
-use http::header::{CONTENT_LENGTH, ETAG, HeaderName, RANGE};
-use http::{Request, Response, StatusCode, request};
-use http_body_util::Full;
+use data_encoding::BASE64;
+use http::Response;
+use http::header::{CONTENT_LENGTH, ETAG, HeaderName};
+use md5::{Digest, Md5};
 use rusty_s3::actions::{CreateMultipartUpload, ListObjectsV2};
-use rusty_s3::{Bucket, Credentials, S3Action, UrlStyle};
+use rusty_s3::{Bucket, Credentials, UrlStyle};
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::destination::Entry;
-use super::limits::{
-    S3_ATTEMPTS, S3_CALL, S3_PAGES, S3_PART_BYTES, S3_PARTS, S3_RETRY, S3_SIGNATURE, SNAPSHOT_BYTES,
-};
+use super::limits::{S3_PAGES, S3_PART_BYTES, S3_PARTS, S3_RETRY, SNAPSHOT_BYTES};
 use super::name::PREFIX;
+use refusal::Refusal;
+use transport::{Call, Transport};
 
 pub const SCHEME: &str = "s3://";
 
 pub struct S3 {
-    bucket: Bucket,
     /// Empty, or ends with a slash.
     prefix: String,
-    credentials: Credentials,
-    client: HttpsClient,
+    pub(super) transport: Transport,
 }
 
 impl S3 {
@@ -43,21 +46,22 @@ impl S3 {
         let (name, prefix) = place.split_once('/').unwrap_or((place, ""));
         ensure!(!name.is_empty(), "{SCHEME}{place} names no bucket; write {SCHEME}BUCKET/PREFIX");
         let prefix = prefix.split('/').filter(|part| !part.is_empty()).flat_map(|part| [part, "/"]).collect();
-        Ok(Self {
+        let transport = Transport {
             bucket: bucket(name, endpoint, &variable)?,
-            prefix,
             credentials: credentials(&variable)?,
             client: client(variable("AWS_CA_BUNDLE")).context("read the file that AWS_CA_BUNDLE names")?,
-        })
+            retry: S3_RETRY,
+        };
+        Ok(Self { prefix, transport })
     }
 
     pub async fn list(&self) -> Result<Vec<Entry>> {
-        let mut action = self.bucket.list_objects_v2(Some(&self.credentials));
+        let mut action = self.bucket().list_objects_v2(None);
         action.with_prefix(self.key(PREFIX));
         action.with_delimiter("/");
         let mut entries = Vec::new();
         for _ in 0..S3_PAGES {
-            let answer = self.call(signed(&action), Bytes::new()).await?;
+            let answer = self.transport.send(Call::of(&action)).await?;
             let page = ListObjectsV2::parse_response(str::from_utf8(answer.body())?)
                 .context("the answer is not an S3 listing; check --backup-s3-endpoint")?;
             entries.extend(page.contents.iter().filter_map(|object| {
@@ -72,13 +76,16 @@ impl S3 {
 
     pub async fn put(&self, name: &str, source: &Path) -> Result<()> {
         let key = self.key(name);
-        let create = self.bucket.create_multipart_upload(Some(&self.credentials), &key);
-        let answer = self.call(signed(&create).header(CONTENT_LENGTH, 0), Bytes::new()).await?;
+        let file = File::open(source).await?;
+        let answer =
+            self.transport.send(Call::of(&self.bucket().create_multipart_upload(None, &key))).await?;
         let upload = CreateMultipartUpload::parse_response(str::from_utf8(answer.body())?)?;
-        let sent = self.send_parts(&key, upload.upload_id(), File::open(source).await?).await;
+        let sent = self.upload(&key, upload.upload_id(), file).await;
         if sent.is_err() {
-            let abort = self.bucket.abort_multipart_upload(Some(&self.credentials), &key, upload.upload_id());
-            if let Err(error) = self.call(signed(&abort), Bytes::new()).await {
+            let abort = Call::of(&self.bucket().abort_multipart_upload(None, &key, upload.upload_id()));
+            if let Err(error) = self.transport.send(abort).await
+                && !is_upload_gone(&error)
+            {
                 tracing::warn!(key, "the parts of a failed upload stay in the bucket: {error:#}");
             }
         }
@@ -87,16 +94,21 @@ impl S3 {
 
     pub async fn get(&self, name: &str, target: &Path) -> Result<()> {
         let key = self.key(name);
-        let head = self.bucket.head_object(Some(&self.credentials), &key);
-        let bytes: u64 = header(&self.call(signed(&head), Bytes::new()).await?, &CONTENT_LENGTH)?.parse()?;
+        let bytes = self.size(&key).await?;
         ensure!(bytes <= SNAPSHOT_BYTES, "with {bytes} bytes, it is larger than any backup");
-        let get = self.bucket.get_object(Some(&self.credentials), &key);
         let mut file = File::create(target).await?;
         let mut headroom = Headroom::default();
         for first in (0..bytes).step_by(S3_PART_BYTES) {
-            let last = bytes.min(first + S3_PART_BYTES as u64) - 1;
-            let request = signed(&get).header(RANGE, format!("bytes={first}-{last}"));
-            let part = self.call(request, Bytes::new()).await?.into_body();
+            let length = (bytes - first).min(S3_PART_BYTES as u64);
+            let range = format!("bytes={first}-{}", first + length - 1);
+            let call = Call::of(&self.bucket().get_object(None, &key)).with_header("range", range);
+            let part = self.transport.send(call).await?.into_body();
+            // Otherwise a wrong answer would pass for a damaged backup.
+            ensure!(
+                part.len() as u64 == length,
+                "the server sent {} bytes for a range of {length}",
+                part.len()
+            );
             headroom.admit(&file, part.len())?;
             file.write_all(&part).await?;
         }
@@ -104,60 +116,49 @@ impl S3 {
     }
 
     pub async fn delete(&self, name: &str) -> Result<()> {
-        let request = signed(&self.bucket.delete_object(Some(&self.credentials), &self.key(name)));
-        self.call(request, Bytes::new()).await.map(drop)
+        let call = Call::of(&self.bucket().delete_object(None, &self.key(name)));
+        self.transport.send(call).await.map(drop)
+    }
+
+    fn bucket(&self) -> &Bucket {
+        &self.transport.bucket
     }
 
     fn key(&self, name: &str) -> String {
         format!("{}{name}", self.prefix)
     }
 
-    async fn send_parts(&self, key: &str, upload: &str, mut file: File) -> Result<()> {
+    async fn size(&self, key: &str) -> Result<u64> {
+        let answer = self.transport.send(Call::of(&self.bucket().head_object(None, key))).await?;
+        Ok(header(&answer, &CONTENT_LENGTH)?.parse()?)
+    }
+
+    async fn upload(&self, key: &str, upload: &str, mut file: File) -> Result<()> {
+        let bytes = file.metadata().await?.len();
         let mut tags = Vec::new();
         for number in 1..=S3_PARTS {
             let mut part = Vec::new();
             if (&mut file).take(S3_PART_BYTES as u64).read_to_end(&mut part).await? == 0 {
                 break;
             }
-            let action = self.bucket.upload_part(Some(&self.credentials), key, number, upload);
-            tags.push(header(&self.call(signed(&action), part.into()).await?, &ETAG)?);
+            let call = Call::of(&self.bucket().upload_part(None, key, number, upload));
+            let call = spawn_blocking(move || with_checksum(call, part)).await?;
+            tags.push(header(&self.transport.send(call).await?, &ETAG)?);
         }
         let tags: Vec<&str> = tags.iter().map(String::as_str).collect();
-        let complete =
-            self.bucket.complete_multipart_upload(Some(&self.credentials), key, upload, tags.into_iter());
-        let answer = self.call(signed(&complete), complete.body().into()).await?;
-        // This call can report a failure after it has sent the status 200.
-        ensure!(element(answer.body(), "Code").is_none(), refusal(&answer));
-        Ok(())
-    }
-
-    /// Repeats the request after a broken connection or an error of the server.
-    async fn call(&self, request: request::Builder, body: Bytes) -> Result<Response<Bytes>> {
-        let request = request.body(Full::new(body))?;
-        let mut answer = self.call_once(request.clone()).await;
-        for _ in 1..S3_ATTEMPTS {
-            if answer.as_ref().is_ok_and(|answer| !answer.status().is_server_error()) {
-                break;
-            }
-            tokio::time::sleep(S3_RETRY).await;
-            answer = self.call_once(request.clone()).await;
+        let complete = self.bucket().complete_multipart_upload(None, key, upload, tags.into_iter());
+        let call = Call::of(&complete).with_body(complete.body().into());
+        match self.transport.send(call).await {
+            // An attempt whose answer was lost may have completed the upload.
+            Err(error) if is_upload_gone(&error) && self.size(key).await.ok() == Some(bytes) => Ok(()),
+            outcome => outcome.map(drop),
         }
-        let answer = answer.with_context(|| {
-            format!("no answer from {}", self.bucket.base_url().origin().ascii_serialization())
-        })?;
-        ensure!(answer.status().is_success(), refusal(&answer));
-        Ok(answer)
-    }
-
-    async fn call_once(&self, request: Request<Full<Bytes>>) -> Result<Response<Bytes>> {
-        let answer = tokio::time::timeout(S3_CALL, self.client.ask(request, S3_PART_BYTES)).await?;
-        answer.map_err(|error| anyhow!(error))
     }
 }
 
 impl fmt::Display for S3 {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{SCHEME}{}/{}", self.bucket.name(), self.prefix)
+        write!(out, "{SCHEME}{}/{}", self.bucket().name(), self.prefix)
     }
 }
 
@@ -190,29 +191,16 @@ fn client(ca_file: Option<String>) -> Result<HttpsClient> {
     Ok(HttpsClient::direct(Schemes::HttpToo, tls))
 }
 
-fn signed<'a, A: S3Action<'a>>(action: &A) -> request::Builder {
-    Request::builder().method(A::METHOD.to_str()).uri(action.sign(S3_SIGNATURE).as_str())
+/// A bucket with Object Lock refuses a part without a checksum. Unlike the newer ones, MD5 is known to all S3 servers.
+fn with_checksum(call: Call, part: Vec<u8>) -> Call {
+    call.with_header("content-md5", BASE64.encode(&Md5::digest(&part))).with_body(part.into())
+}
+
+fn is_upload_gone(error: &anyhow::Error) -> bool {
+    error.downcast_ref::<Refusal>().is_some_and(|refusal| refusal.has_code("NoSuchUpload"))
 }
 
 fn header(answer: &Response<Bytes>, name: &HeaderName) -> Result<String> {
     let value = answer.headers().get(name).with_context(|| format!("the server's answer has no {name}"))?;
     Ok(value.to_str()?.to_owned())
-}
-
-/// Quotes only the error code, because the rest of the body can repeat the signed request.
-fn refusal(answer: &Response<Bytes>) -> String {
-    let remedy = match answer.status() {
-        StatusCode::FORBIDDEN => "check the AWS_* credentials, their rights and this machine's clock",
-        StatusCode::NOT_FOUND => "check the name, and that the bucket exists",
-        StatusCode::MOVED_PERMANENTLY | StatusCode::BAD_REQUEST => {
-            "check AWS_REGION and --backup-s3-endpoint"
-        }
-        _ => "look at the state of the S3 server",
-    };
-    let code = element(answer.body(), "Code").map(|code| format!(" ({code:.64})")).unwrap_or_default();
-    format!("the server answered {}{code}; {remedy}", answer.status())
-}
-
-fn element<'a>(xml: &'a [u8], name: &str) -> Option<&'a str> {
-    str::from_utf8(xml).ok()?.split_once(&format!("<{name}>"))?.1.split('<').next()
 }

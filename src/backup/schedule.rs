@@ -1,7 +1,7 @@
 //! Takes backups on a schedule.
 //!
-//! The destination is the schedule's only memory: a backup is due one period after the newest one there, or at once if
-//! that one is damaged. Restarts therefore neither delay nor repeat a backup, and machines can share a destination.
+//! A backup is due one period after the newest one at the destination, or at once if that one cannot be verified.
+//! Restarts therefore neither delay nor repeat a backup, and machines can share a destination.
 
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use crate::backup::limits::{LONGEST_PAUSE, RETRY};
 use crate::backup::name::Name;
 use crate::backup::receipt::Receipt;
 use crate::backup::take::{read_back, take};
+use crate::backup::unverified::Unverified;
 use crate::cluster::duty::DutyContext;
 use crate::cluster::machines::backup_policy::{Location, Policy, SHORTEST_PERIOD};
 use crate::cluster::machines::folder_watch::FolderWatch;
@@ -85,13 +86,26 @@ async fn round(context: &DutyContext, period: Duration, good: &mut Option<Name>)
             && name.time <= Timestamp::now()
             && (name.is_encrypted || recipients.is_empty())
     };
-    let newest = destination.backups().await?.into_iter().map(|(name, _)| name).rfind(counts);
+    let stored: Vec<Name> =
+        destination.backups().await?.into_iter().map(|(name, _)| name).filter(counts).collect();
+    let newest = stored.last().cloned();
     if newest != *good {
         *good = None;
         if let Some(name) = newest {
             match check(context, &destination, &name).await {
-                Ok(()) => *good = Some(name),
-                Err(error) => tracing::warn!("a new backup is due: {error:#}"),
+                Ok(()) => {
+                    Unverified::remove(layout, &name)?;
+                    *good = Some(name);
+                }
+                Err(error) => {
+                    Unverified::add(layout, &name)?;
+                    if Unverified::load(layout)?.pile_up(&stored, period, Timestamp::now()) {
+                        return Err(
+                            error.context("the latest backups are not verified, so the next one waits")
+                        );
+                    }
+                    tracing::warn!("a new backup is due: {error:#}");
+                }
             }
         }
     }
@@ -104,8 +118,11 @@ async fn round(context: &DutyContext, period: Duration, good: &mut Option<Name>)
     tracing::info!(location = backup.location, revision = backup.revision, "a backup was taken");
     *good = Some(name.clone());
     let files: Vec<String> = destination.list().await?.into_iter().map(|entry| entry.name).collect();
-    for file in state.backup.retention().expired(&files, &name) {
-        destination.delete(&file).await?;
+    for file in state.backup.retention().expired(&files, &name, &Unverified::load(layout)?) {
+        // A file that is locked must not keep the others, and the backup itself has succeeded.
+        if let Err(error) = destination.delete(&file).await {
+            tracing::warn!("an expired backup stays: {error:#}");
+        }
     }
     Ok(name.time)
 }
@@ -120,6 +137,8 @@ async fn check(context: &DutyContext, destination: &Destination, name: &Name) ->
     {
         let sha256 = destination.digest(&name.to_string(), &layout.data_dir).await?;
         ensure!(sha256 == receipt.sha256, "{location} has changed since it was checked");
+    } else {
+        ensure!(!Unverified::load(layout)?.has(name), "{location} could not be read back, and is encrypted");
     }
     Ok(())
 }

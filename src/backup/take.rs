@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 use balsa_base::headroom::Headroom;
 use balsa_store::snapshot_file::history;
 use balsa_wire::etcd::etcdserverpb::SnapshotRequest;
@@ -12,11 +12,12 @@ use tokio::time::timeout;
 use tonic::transport::Channel;
 
 use super::archive::{self, Files, Manifest};
-use super::destination::Destination;
+use super::destination::{Destination, Unusable};
 use super::limits::SNAPSHOT_SILENCE;
 use super::name::Name;
 use super::receipt::Receipt;
 use super::spool::Spool;
+use super::unverified::Unverified;
 use super::{KEY_FILES, OPTIONAL_FILES};
 use crate::backup::age::{Recipient, Secret};
 use crate::cluster::machines::State;
@@ -49,8 +50,7 @@ pub async fn take(
     let (archive, secret) =
         packed.await?.with_context(|| format!("pack the backup in {}", layout.data_dir.display()))?;
     let sha256 = Digest::of(&archive.path()).await?;
-    let receipt =
-        Receipt { backup: deposit(destination, &name, archive, secret, &layout.data_dir).await?, sha256 };
+    let receipt = Receipt { backup: deposit(destination, &name, archive, secret, layout).await?, sha256 };
     crate::host::step::reached("backup checked");
     receipt.save(layout)?;
     Ok((name, receipt.backup))
@@ -68,23 +68,29 @@ pub fn read_keys(layout: &Layout) -> Result<Files> {
     Ok(files)
 }
 
-/// A file that cannot be read back is deleted, so that it is never counted as a backup.
+/// A file that proves to be bad is deleted. One that cannot be read back stays, and is noted as [`Unverified`].
 pub async fn deposit(
     destination: &Destination,
     name: &Name,
     archive: Spool,
     secret: Option<Secret>,
-    scratch: &Path,
+    layout: &Layout,
 ) -> Result<LastBackup> {
     destination.put(&name.to_string(), archive).await?;
+    Unverified::add(layout, name)?;
     crate::host::step::reached("backup stored");
-    let checked = read_back(destination, name, secret, scratch).await;
-    if checked.is_err()
-        && let Err(error) = destination.delete(&name.to_string()).await
-    {
-        tracing::warn!("a backup that failed its check stays: {error:#}");
+    match read_back(destination, name, secret, &layout.data_dir).await {
+        Ok(backup) => Unverified::remove(layout, name).map(|()| backup),
+        Err(verdict) if verdict.is::<Unusable>() => {
+            if let Err(error) = destination.delete(&name.to_string()).await {
+                tracing::warn!("a backup that failed its check stays: {error:#}");
+            }
+            Err(verdict)
+        }
+        Err(error) => Err(error.context(format!(
+            "{destination}{name} is stored but not verified: run balsa backup check on it"
+        ))),
     }
-    checked
 }
 
 pub async fn read_back(
@@ -96,7 +102,9 @@ pub async fn read_back(
     let checked = destination.read(&name.to_string(), secret, scratch).await?;
     let location = format!("{destination}{name}");
     let is_same = |manifest: Manifest| manifest.time == name.time && manifest.cluster.id == name.cluster;
-    ensure!(checked.manifest.is_some_and(is_same), "{location} holds another backup than its name says");
+    if !checked.manifest.is_some_and(is_same) {
+        return Err(anyhow!("it holds another backup than its name says").context(Unusable(location)));
+    }
     Ok(LastBackup { time: name.time, location, revision: checked.status.revision, bytes: checked.bytes })
 }
 

@@ -181,6 +181,7 @@ fn wipe(layout: &Layout) -> Result<()> {
         layout.report_file(),
         layout.applied_file(),
         crate::backup::receipt::Receipt::file(layout),
+        crate::backup::unverified::Unverified::file(layout),
         layout.joining_file(),
         layout.recovered_file(),
         layout.saved_flags_file(),

@@ -19,6 +19,15 @@ pub struct Recipient(x25519::Recipient);
 #[derive(Clone)]
 pub struct Secret(Vec<x25519::Identity>);
 
+/// The file may be good, and the key to tell is missing.
+#[derive(Debug, thiserror::Error)]
+pub enum MissingKey {
+    #[error("it is encrypted: give the file with the private age key as --identity FILE")]
+    NotGiven,
+    #[error("it is encrypted to none of the keys in the identity file: give another with --identity")]
+    NoneFits,
+}
+
 impl FromStr for Recipient {
     type Err = anyhow::Error;
 
@@ -74,9 +83,8 @@ pub fn decrypt(secret: &Secret, sealed: impl BufRead, mut out: impl Write) -> Re
     let opened = Decryptor::new_buffered(ArmoredReader::new(sealed))
         .and_then(|file| file.decrypt(secret.0.iter().map(|key| key as _)));
     let mut plain = opened.map_err(|error| match error {
-        DecryptError::NoMatchingKeys => {
-            anyhow!("it is encrypted to none of the keys in the identity file: give another with --identity")
-        }
+        DecryptError::NoMatchingKeys => MissingKey::NoneFits.into(),
+        DecryptError::Io(error) => anyhow!(error).context("read its age header"),
         other => anyhow!("its age header is damaged: {other}"),
     })?;
     std::io::copy(&mut plain, &mut out).context("decrypt it")?;
