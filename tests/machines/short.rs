@@ -74,7 +74,24 @@ fn certificates_settings_and_keys_change() -> Result<()> {
 
         m1.balsa("config set apiserver.service-node-port-range=20000-20100")?;
         m1.kubectl("create service nodeport low --tcp=80 --node-port=20001 --dry-run=server")?;
+        let without_key = back_up(&m1, "")?;
         says(&m1.balsa("secrets-encrypt enable")?, "Secrets are encrypted")?;
+        let with_key = back_up(&m1, "")?;
+
+        m1.stop()?;
+        fs::remove_file(m1.data_dir().join("pki/cluster-config.json"))?;
+        let salvaged = "restore /var/lib/balsa/balsa-recovered.db";
+        for line in [&format!("recover --keys-from {without_key}"), salvaged] {
+            says(
+                &m1.balsa_fails(&format!("{line} --no-start"))?,
+                "would lack the encryption key secretbox:",
+            )?;
+        }
+        ensure!(m1.stores_set_aside()? == 0, "a refused command has moved the store");
+        let rehearsal = m1.balsa(&format!("{salvaged} --rehearse --drop-unreadable"))?;
+        says(&rehearsal, "leaving out /registry/secrets/default/early")?;
+        m1.balsa(&format!("recover --no-start --keys-from {with_key}"))?;
+        m1.start(API_ONLY)?;
         says(&m1.kubectl("get secret early -o go-template={{.data.word|base64decode}}")?, "swordfish")
     })
 }

@@ -47,7 +47,7 @@ pub fn write(plan: &Plan) -> Result<i64> {
     Ok(revision)
 }
 
-fn write_store(Plan { backup, settings, .. }: &Plan) -> Result<i64> {
+fn write_store(Plan { backup, dropped, settings, .. }: &Plan) -> Result<i64> {
     let Settings { layout, state, .. } = settings;
     fs::create_dir_all(layout.store_dir())?;
     // The store's folder may be a mount point that holds a store that was set aside.
@@ -65,7 +65,11 @@ fn write_store(Plan { backup, settings, .. }: &Plan) -> Result<i64> {
         skip_hash_check: false,
         bump_revision: state.cluster.epoch - u64::try_from(backup.status.revision)?,
     };
-    let restored = restore_without(&options, &|key| is_left_out(&String::from_utf8_lossy(key)))?;
+    for object in dropped.objects() {
+        println!("leaving out {object}, whose encryption key is lost");
+    }
+    let restored =
+        restore_without(&options, &|key| dropped.has(key) || is_left_out(&String::from_utf8_lossy(key)))?;
     step::reached("store staged");
     fs::rename(staging.join("member"), layout.member_dir())?;
     fs::remove_dir(staging)?;

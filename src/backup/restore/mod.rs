@@ -12,6 +12,7 @@
 mod files;
 mod former;
 mod plan;
+mod readable;
 pub mod recover;
 mod rehearsal;
 mod salvage;
@@ -29,7 +30,7 @@ use crate::host::layout::Layout;
 use crate::host::lock::{self, DataDirLock};
 use crate::machine::up::preflight;
 use former::Former;
-use plan::Plan;
+use plan::{Loss, Plan};
 pub use rehearsal::READING_FLAGS;
 
 #[derive(clap::Args)]
@@ -48,6 +49,9 @@ pub struct Args {
     identity: IdentityFile,
 
     #[command(flatten)]
+    loss: Loss,
+
+    #[command(flatten)]
     pub up: settings::Args,
 }
 
@@ -61,7 +65,7 @@ pub async fn run(args: Args) -> Result<()> {
     let _lock = lock_stopped(&layout)?;
     let former = Former::read(&layout)?;
     let backup = read_backup(&args.file, &args.identity, &args.up, &former).await?;
-    carry_out(&Plan::make(backup, former, args.up, layout)?)?;
+    carry_out(&Plan::make(backup, former, args.up, layout, args.loss)?)?;
     become_up(Some(&args.file))
 }
 
@@ -121,9 +125,19 @@ fn as_up(words: impl Iterator<Item = OsString>, file: Option<&str>) -> Vec<OsStr
         match text.split('=').next() {
             Some("--identity" | "--keys-from") if text.contains('=') => {}
             Some("--identity" | "--keys-from") => drop(words.next()),
+            Some("--drop-unreadable") => {}
             _ if Some(&*text) == file => {}
             _ => kept.push(word),
         }
     }
     kept
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_start_after_a_restore_gets_only_the_flags_of_up() {
+        let line = "balsa restore f --identity k --drop-unreadable --keys-from=b --node-name m1";
+        assert_eq!(super::as_up(line.split(' ').map(Into::into), Some("f")), ["up", "--node-name", "m1"]);
+    }
 }

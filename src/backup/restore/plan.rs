@@ -1,12 +1,13 @@
 //! Decides what a restore writes, and refuses a backup that does not fit the machine.
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use balsa_store::snapshot_file::{BoltFile, FileError, records};
 use balsa_wire::etcd::mvccpb::KeyValue;
 use jiff::Timestamp;
 use prost::Message;
 
 use super::former::Former;
+use super::readable::Unreadable;
 use crate::backup::KEY_FILES;
 use crate::backup::archive::{Checked, Files};
 use crate::cluster::machines::restore_stage::Stage;
@@ -14,16 +15,25 @@ use crate::cluster::machines::{ClusterSettings, State};
 use crate::cluster::settings::{self, Args, Settings, address};
 use crate::host::layout::Layout;
 
+/// The loss of data that the operator accepts.
+#[derive(Clone, Copy, clap::Args)]
+pub struct Loss {
+    /// Leave out the objects whose encryption key is lost, instead of refusing the data.
+    #[arg(long)]
+    drop_unreadable: bool,
+}
+
 pub struct Plan {
     pub backup: Checked,
     pub former: Former,
     pub keys: Files,
+    pub dropped: Unreadable,
     /// The cluster's epoch in it is also the first revision of the new store.
     pub settings: Settings,
 }
 
 impl Plan {
-    pub fn make(backup: Checked, former: Former, args: Args, layout: Layout) -> Result<Self> {
+    pub fn make(backup: Checked, former: Former, args: Args, layout: Layout, loss: Loss) -> Result<Self> {
         let mut state = first_machine(&args, &layout, former.state.as_ref())?;
         check_cluster(&backup, former.state.as_ref())?;
         let keys = keys(&backup, &layout, &former)?;
@@ -45,7 +55,11 @@ impl Plan {
             !settings.state.cluster.has_foreign_store(),
             "balsa restore cannot write into the store of --etcd-servers: leave the flag out, or restore the backup's snapshot.db with etcd's own tools"
         );
-        Ok(Self { backup, former, keys, settings })
+        let dropped = Unreadable::find(&backup.snapshot.path(), &keys, &settings)?;
+        if let Some(refusal) = dropped.refusal().filter(|_| !loss.drop_unreadable) {
+            bail!(refusal);
+        }
+        Ok(Self { backup, former, keys, dropped, settings })
     }
 }
 

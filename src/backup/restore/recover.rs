@@ -9,12 +9,13 @@ use anyhow::{Context, Result, ensure};
 use jiff::Timestamp;
 
 use super::former::Former;
-use super::plan::Plan;
+use super::plan::{Loss, Plan};
 use super::{become_up, carry_out, lock_stopped, read_backup, salvage};
 use crate::backup::after_restore::fence;
 use crate::backup::archive::{self, Checked, Files, Manifest};
 use crate::backup::{IdentityFile, most_advanced};
 use crate::cluster::machines::restore_stage::{check_may_start, superseded};
+use crate::cluster::machines::shared_config::{FILE, SharedConfig};
 use crate::cluster::machines::{State, StoreClient};
 use crate::cluster::settings;
 use crate::cluster::status::facts::{Health, Store};
@@ -30,12 +31,15 @@ const PATIENCE: Duration = Duration::from_secs(2);
 #[group(id = "RecoverArgs")]
 #[command(mut_arg("identity", |arg| arg.requires("keys_from")))]
 pub struct Args {
-    /// On a store machine or witness, which lacks the cluster's keys: take them from this backup, and become a control plane.
+    /// Take the keys that this machine lacks from this backup. A store machine or witness has none, and becomes a control plane.
     #[arg(long, value_name = "BACKUP")]
     keys_from: Option<String>,
 
     #[command(flatten)]
     identity: IdentityFile,
+
+    #[command(flatten)]
+    loss: Loss,
 
     #[command(flatten)]
     pub up: settings::Args,
@@ -59,7 +63,7 @@ pub async fn run(args: Args) -> Result<()> {
     former.is_salvaged = true;
     let files = keys(&args, &former, &state, &layout).await?;
     let backup = Checked { manifest: Some(Manifest::of(&state, Timestamp::now())), files, ..snapshot };
-    carry_out(&Plan::make(backup, former, args.up, layout.clone())?)?;
+    carry_out(&Plan::make(backup, former, args.up, layout.clone(), args.loss)?)?;
     tokio::fs::remove_file(layout.recovered_file()).await?;
     become_up(None)
 }
@@ -131,11 +135,63 @@ async fn keys(args: &Args, former: &Former, state: &State, layout: &Layout) -> R
             )
         });
     };
-    ensure!(former.keys.is_none(), "this machine has the cluster's keys: leave --keys-from out");
     let backup = read_backup(file, &args.identity, &args.up, former).await?;
     ensure!(
         backup.manifest.is_some_and(|manifest| manifest.cluster.id == state.cluster.id),
         "{file} does not hold the keys of this cluster: give a file that balsa backup wrote in it"
     );
-    Ok(backup.files)
+    match &former.keys {
+        Some(own) => with_keyring_of(own.clone(), &backup.files),
+        None => Ok(backup.files),
+    }
+}
+
+/// The machine's own keys and settings may be newer, so the backup only adds encryption keys.
+fn with_keyring_of(mut own: Files, backup: &Files) -> Result<Files> {
+    let parse =
+        |files: &Files| files.get(FILE).map(|json| serde_json::from_slice::<SharedConfig>(json)).transpose();
+    let Some(saved) = parse(backup).context(FILE)? else { return Ok(own) };
+    // A damaged copy is set aside with the machine's other files.
+    let mut shared = parse(&own).ok().flatten().unwrap_or_else(|| saved.clone());
+    if shared.keyring.is_in_use() {
+        let keys = &mut shared.keyring.keys;
+        let mut added = saved.keyring.keys;
+        added.retain(|key| keys.iter().all(|own| own.name != key.name));
+        // The last key counts as the newest.
+        keys.splice(..0, added);
+    } else {
+        shared.keyring = saved.keyring;
+    }
+    own.insert(FILE.to_owned(), serde_json::to_vec(&shared)?);
+    Ok(own)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// The first letter of each key is its name, and the last key writes.
+    fn files(version: u64, keys: &[&str]) -> Files {
+        let keys: Vec<_> = keys.iter().map(|key| json!({"name": key[..1], "secret": key})).collect();
+        let keyring = json!({"writer": keys.last().map(|key| &key["name"]), "keys": keys});
+        let shared: SharedConfig =
+            serde_json::from_value(json!({"version": version, "keyring": keyring})).unwrap();
+        [(FILE.to_owned(), serde_json::to_vec(&shared).unwrap())].into()
+    }
+
+    #[test]
+    fn a_backup_adds_keys_and_replaces_none() {
+        let backup = files(1, &["a1", "b1"]);
+        for (own, merged) in [
+            (Files::new(), backup.clone()),
+            ([(FILE.to_owned(), b"{".to_vec())].into(), backup.clone()),
+            (files(2, &[]), files(2, &["a1", "b1"])),
+            (files(2, &["b2", "c2"]), files(2, &["a1", "b2", "c2"])),
+        ] {
+            assert_eq!(with_keyring_of(own, &backup).unwrap(), merged);
+        }
+        assert_eq!(with_keyring_of(files(2, &["c2"]), &Files::new()).unwrap(), files(2, &["c2"]));
+    }
 }

@@ -32,7 +32,7 @@ pub async fn run(args: Args, layout: &Layout) -> Result<()> {
         Some(manifest) => (manifest.cluster.has_ipv6(), Former::default()),
         None => (former.state.as_ref().is_some_and(|state| state.cluster.has_ipv6()), former),
     };
-    let mut plan = Plan::make(backup, former, confined(args.up, has_ipv6), layout.clone())?;
+    let mut plan = Plan::make(backup, former, confined(args.up, has_ipv6), layout.clone(), args.loss)?;
     let Settings { layout, state, .. } = &mut plan.settings;
     layout.data_dir.clone_from(&sandbox.dir);
     (state.is_open, state.cluster.exposes_metrics) = (false, false);
