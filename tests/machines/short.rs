@@ -50,6 +50,7 @@ fn a_member_is_replaced_and_a_survivor_recovers() -> Result<()> {
 
         successor.kill()?;
         m1.kill()?;
+        m1.configure("external-store: true")?;
         m1.balsa("recover --no-start")?;
         m1.start(API_ONLY)?;
         m1.write("alone")?;

@@ -1,6 +1,14 @@
 //! Files and command lines, and the flags that result. Each result must pass the program's real parser.
 
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+
+use clap::Command;
 use expect_test::{Expect, expect};
+use serde_json::{Value, json};
+
+use crate::cluster::machines::State;
+use crate::host::layout::Layout;
 
 /// The file is the default one, and `FILE` stands for its path.
 fn check(line: &str, text: &str, expected: Expect) {
@@ -91,8 +99,8 @@ fn each_verb_takes_its_share() {
 #[test]
 fn an_enrolled_machine_starts_with_its_saved_flags_and_does_not_join() {
     let folder = tempfile::tempdir().unwrap();
-    let layout = crate::host::layout::Layout::under(folder.path()).unwrap();
-    crate::cluster::machines::State::first("m1").save(&layout).unwrap();
+    let layout = Layout::under(folder.path()).unwrap();
+    State::first("m1").save(&layout).unwrap();
     let line = "balsa join --store-arg a=1 --store-arg=b=1 --store-arg --log-level=x --token t";
     super::saved::write(&layout, &Vec::from_iter(line.split(' ').map(Into::into))).unwrap();
     let (file, place) = (folder.path().join("config"), folder.path().display());
@@ -100,6 +108,144 @@ fn an_enrolled_machine_starts_with_its_saved_flags_and_does_not_join() {
     let words = super::expand(&crate::command(), vec!["balsa".into(), "up".into()], &file).unwrap();
     assert_eq!(words[1], "up");
     assert_eq!(words[3..], ["--store-arg=b=2", "--store-arg=a=1", "--store-arg=--log-level=x"]);
+}
+
+/// Every key of any subcommand, with a value that its parser takes.
+fn all_keys(command: &Command) -> BTreeMap<String, Value> {
+    let verbs = command.get_subcommands().filter(|verb| super::runs_machine(verb));
+    let args = verbs
+        .flat_map(|verb| verb.get_arguments().filter(|arg| super::flag(verb, super::key(arg)).is_some()));
+    let sample = |arg: &clap::Arg| {
+        let named = arg.get_possible_values().into_iter().map(|value| value.get_name().to_owned());
+        let others = ["1h", "1", "198.51.100.1", "10.1.0.0/16", ""].map(str::to_owned);
+        let value = named.chain(others).find(|value| super::words::check(arg, value).is_ok());
+        json!(value.unwrap_or_else(|| panic!("add a value for {arg:?}")))
+    };
+    args.map(|arg| {
+        (super::key(arg).to_owned(), if arg.get_action().takes_values() { sample(arg) } else { json!(true) })
+    })
+    .collect()
+}
+
+/// The shortest line of each subcommand that reads the file.
+fn readers(command: &Command, line: &str, reads: bool) -> Vec<String> {
+    let mut line = format!("{line} {}", command.get_name());
+    let reads = reads || command.get_arguments().any(|arg| arg.get_id() == super::CONFIG);
+    let mut lines: Vec<_> =
+        command.get_subcommands().flat_map(|inner| readers(inner, &line, reads)).collect();
+    for arg in command.get_arguments().filter(|arg| arg.is_required_set()) {
+        line += &arg.get_long().map_or(" a".to_owned(), |long| format!(" --{long}=a"));
+    }
+    lines.extend((reads && !command.is_subcommand_required_set()).then_some(line));
+    lines
+}
+
+#[test]
+fn no_key_breaks_any_subcommand() {
+    let whole = crate::command();
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("config.yaml");
+    let mut keys = all_keys(&whole);
+    keys.insert("data-dir".into(), json!(folder.path()));
+    let mut lines = readers(&whole, "", false);
+    assert!(lines.len() > 25 && keys.len() > 50, "{lines:?} {keys:?}");
+    lines.extend(
+        [
+            "balsa restore a --rehearse",
+            "balsa restore a --no-start",
+            "balsa recover --keys-from=a",
+            "balsa join a --token=a --control-plane",
+            "balsa join a --token=a --witness",
+            "balsa join a --token=a --external-store",
+        ]
+        .map(str::to_owned),
+    );
+    for line in lines {
+        let line: Vec<OsString> = line.split_whitespace().map(Into::into).collect();
+        // The other subcommands would make each copy of the parser slow.
+        let needed = |verb: &&Command| line[1] == verb.get_name() || super::runs_machine(verb);
+        let verbs = whole.get_subcommands().filter(needed).cloned();
+        let mut command = Command::new("balsa").args_override_self(true).subcommands(verbs);
+        let pristine = command.clone();
+        let mut complaint =
+            |line: &[OsString]| command.try_get_matches_from_mut(line).err().map(|error| error.to_string());
+        let usual = complaint(&line);
+        let runs_machine = super::runs_machine(whole.find_subcommand(&line[1]).unwrap());
+        let files: Vec<Vec<&str>> = match runs_machine {
+            true => keys.keys().map(|key| with_companions(key)).collect(),
+            false => vec![keys.keys().map(String::as_str).collect()],
+        };
+        for names in files {
+            let content: BTreeMap<_, _> = names.iter().map(|name| (name, &keys[*name])).collect();
+            std::fs::write(&file, serde_json::to_string(&content).unwrap()).unwrap();
+            let restores = line[1] == "restore" || line[1] == "recover";
+            match super::expand(&pristine, line.clone(), &file) {
+                Ok(words) => {
+                    assert_eq!(complaint(&words), usual, "{line:?} with {names:?}");
+                    let is_refused =
+                        |word: &OsString| word == "--external-store" || word == "--print-flags=store";
+                    assert!(!(restores && words.iter().any(is_refused)), "{words:?}");
+                }
+                Err(error) => assert!(
+                    restores
+                        && names.contains(&"etcd-servers")
+                        && error.to_string() == file.to_str().unwrap(),
+                    "{line:?} with {names:?}: {error:#}"
+                ),
+            }
+        }
+    }
+}
+
+/// Some keys are valid only in pairs.
+fn with_companions(key: &str) -> Vec<&str> {
+    let pair =
+        [["server", "token"], ["etcd-certfile", "etcd-keyfile"]].into_iter().find(|pair| pair.contains(&key));
+    pair.into_iter().flatten().chain([key, "data-dir"]).collect()
+}
+
+#[test]
+fn a_key_yields_to_the_line_or_is_named_with_its_file() {
+    let text = "{data-dir: /srv/b, external-store: true, only: [store]}";
+    check("restore f --rehearse", text, expect!["restore --data-dir=/srv/b f --rehearse"]);
+    check("recover", text, expect!["recover --data-dir=/srv/b --only=store"]);
+    let text = "{data-dir: /srv/b, etcd-servers: 'http://e:1'}";
+    check(
+        "restore f --rehearse",
+        text,
+        expect!["restore --data-dir=/srv/b --etcd-servers=http://e:1 f --rehearse"],
+    );
+    check(
+        "restore f",
+        text,
+        expect![
+            "FILE: balsa restore writes a store on this machine, and the file names an external etcd: remove the etcd-* keys or etcd.external first"
+        ],
+    );
+    check(
+        "join a --token=t",
+        "{data-dir: /srv/b, control-plane: false, drop-unreadable: true, store-only: true, witness: true}",
+        expect![[r#"
+        FILE:
+          drop-unreadable: unknown key; the keys are the flags of balsa up --help, without --
+          witness: it excludes the key store-only; remove one"#]],
+    );
+}
+
+#[test]
+fn a_restored_machine_keeps_its_member_until_the_store_has_others() {
+    let folder = tempfile::tempdir().unwrap();
+    let layout = Layout::under(folder.path()).unwrap();
+    let file = folder.path().join("config");
+    std::fs::write(&file, json!({"data-dir": folder.path(), "external-store": true}).to_string()).unwrap();
+    for (epoch, members, applies) in [(0, 1, true), (7, 0, false), (7, 1, false), (7, 2, true)] {
+        let mut state = State::first("m1");
+        state.cluster.epoch = epoch;
+        state.view.store_endpoints = (0..members).map(|at| format!("https://192.0.2.{at}:2379")).collect();
+        state.save(&layout).unwrap();
+        let words = super::expand(&crate::command(), vec!["balsa".into(), "up".into()], &file).unwrap();
+        assert_eq!(words.contains(&"--external-store".into()), applies, "{epoch} {members}");
+    }
 }
 
 #[test]

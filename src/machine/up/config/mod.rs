@@ -2,7 +2,7 @@
 //!
 //! The keys are the flags that clap knows, so a new flag needs no code here. Verbs that run a machine get all settings; other
 //! verbs get only `data-dir`. The command line wins over the plain keys, those over kubeadm's documents, and those over the kubelet's.
-//! The [`saved`] flags are the weakest.
+//! The [`saved`] flags are the weakest. A key also yields to a stronger flag that it cannot be combined with.
 
 #![expect(clippy::disallowed_methods, reason = "runs before the runtime starts")]
 
@@ -10,6 +10,7 @@ mod joining;
 mod kubeadm;
 pub mod line;
 mod node;
+mod restored;
 pub mod saved;
 mod words;
 
@@ -32,6 +33,8 @@ use words::Words;
 pub const DEFAULT_FILE: &str = "/etc/balsa/config.yaml";
 const CONFIG: &str = "machine_config";
 const DATA_DIR: &str = "data-dir";
+/// This flag loses data, so the operator must type it each time.
+const LINE_ONLY: &str = "drop-unreadable";
 
 /// The flags that one document sets.
 type Layer = Vec<(String, Value)>;
@@ -88,10 +91,13 @@ fn insert(
     let Some(matches) = lenient(command, &line) else { return Ok(line) };
     let Some((verb, given)) = configurable(command, &matches) else { return Ok(line) };
     let mut remarks = Remarks::default();
-    let layers = match runs_machine(verb) {
+    let mut layers = match runs_machine(verb) {
         true => layers(&path, &documents, &mut remarks),
         false => vec![plain(&documents).into_iter().filter(|(key, _)| key == DATA_DIR).collect()],
     };
+    for layer in &mut layers {
+        restored::adapt(layer, verb, given, layout).with_context(|| path.display().to_string())?;
+    }
     let mut words = Words::new(command, verb, given);
     layers.into_iter().for_each(|layer| words.add(layer, &mut remarks.mistakes));
     ensure!(remarks.mistakes.is_empty(), "{}:\n  {}", path.display(), remarks.mistakes.join("\n  "));
@@ -178,7 +184,7 @@ fn key(arg: &Arg) -> &str {
 }
 
 fn flag<'a>(verb: &'a Command, name: &str) -> Option<&'a Arg> {
-    verb.get_arguments().find(|arg| key(arg) == name && arg.get_id() != CONFIG)
+    verb.get_arguments().find(|arg| key(arg) == name && name != LINE_ONLY && arg.get_id() != CONFIG)
 }
 
 /// Empty unless the command line or the environment sets the argument. A flag without a value has one empty value.

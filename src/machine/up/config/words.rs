@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 
 use balsa_base::flags::complaints;
-use clap::{Arg, ArgAction, ArgMatches, Command};
+use clap::{Arg, ArgAction, ArgGroup, ArgMatches, Command};
 use serde_json::Value;
 
 use super::{Layer, flag, given_values, key, runs_machine};
@@ -15,18 +15,23 @@ pub struct Words<'a> {
     verb: &'a Command,
     /// The [`subject`]s that are already set.
     settled: BTreeSet<String>,
+    /// The arguments that the line has so far.
+    present: Vec<&'a Arg>,
     words: Vec<OsString>,
 }
 
 impl<'a> Words<'a> {
     pub fn new(program: &'a Command, verb: &'a Command, given: &ArgMatches) -> Self {
         let subjects = |arg| given_values(given, arg).into_iter().map(move |value| subject(arg, &value));
-        Self { program, verb, settled: verb.get_arguments().flat_map(subjects).collect(), words: Vec::new() }
+        let settled = verb.get_arguments().flat_map(subjects).collect();
+        let present = verb.get_arguments().filter(|arg| !given_values(given, arg).is_empty()).collect();
+        Self { program, verb, settled, present, words: Vec::new() }
     }
 
     /// Layers must be added from the strongest to the weakest.
     pub fn add(&mut self, layer: Layer, mistakes: &mut Vec<String>) {
         let stronger = self.settled.clone();
+        let stronger_args = self.present.clone();
         for (name, value) in layer {
             let Some(arg) = flag(self.verb, &name) else {
                 // One file serves both: `up` skips the token that `join` has used.
@@ -42,9 +47,20 @@ impl<'a> Words<'a> {
                 continue;
             };
             let values = values(arg, &value).map_err(|why| mistakes.push(format!("{name}: {why}")));
+            if stronger_args.iter().any(|other| conflict(self.verb, arg, other)) {
+                continue;
+            }
+            let before = self.words.len();
             for value in values.iter().flatten().filter(|value| !stronger.contains(&subject(arg, value))) {
                 self.settled.insert(subject(arg, value));
                 self.words.extend(word(arg, value).map(OsString::from));
+            }
+            if self.words.len() > before {
+                let rival = self.present.iter().find(|other| conflict(self.verb, arg, other));
+                mistakes.extend(
+                    rival.map(|rival| format!("{name}: it excludes the key {}; remove one", key(rival))),
+                );
+                self.present.push(arg);
             }
         }
     }
@@ -52,6 +68,20 @@ impl<'a> Words<'a> {
     pub fn finish(self) -> Vec<OsString> {
         self.words
     }
+}
+
+/// Whether the parser refuses a line that has both.
+fn conflict(verb: &Command, one: &Arg, other: &Arg) -> bool {
+    let excludes = |one: &Arg, other: &Arg| {
+        !one.is_global_set()
+            && verb.get_arg_conflicts_with(one).iter().any(|arg| arg.get_id() == other.get_id())
+    };
+    let is_choice = |group: &ArgGroup| {
+        [one, other].iter().all(|arg| group.get_args().any(|id| id == arg.get_id()))
+            && !group.clone().is_multiple()
+    };
+    one.get_id() != other.get_id()
+        && (excludes(one, other) || excludes(other, one) || verb.get_groups().any(is_choice))
 }
 
 /// A flag is overruled as a whole, but `--apiserver-arg` and its siblings name by name.
@@ -98,7 +128,7 @@ fn scalar(value: &Value) -> Result<String, String> {
 }
 
 /// Runs the flag's own parser, so that its complaint can name the file.
-fn check(arg: &Arg, value: &str) -> Result<(), String> {
+pub fn check(arg: &Arg, value: &str) -> Result<(), String> {
     let alone = Arg::new("it")
         .value_parser(arg.get_value_parser().clone())
         .value_delimiter(arg.get_value_delimiter());
