@@ -47,6 +47,11 @@ fn a_member_is_replaced_and_a_survivor_recovers() -> Result<()> {
         let successor = site.join("s2", &m1, "--store-only")?;
         witness.power_off()?;
         m1.write("with-the-successor")?;
+        let history =
+            |line: &str| m1.balsa(&format!("history {line} --kubeconfig=/var/lib/balsa/kubeconfig"));
+        until("the policy is set", || history("policy --max-age 30d --yes"))?;
+        m1.kubectl("create configmap past --from-literal=colour=red")?;
+        m1.kubectl(r#"patch configmap past -p {"data":{"colour":"blue"}}"#)?;
 
         successor.kill()?;
         m1.kill()?;
@@ -54,6 +59,8 @@ fn a_member_is_replaced_and_a_survivor_recovers() -> Result<()> {
         m1.balsa("recover --no-start")?;
         m1.start(API_ONLY)?;
         m1.write("alone")?;
+        says(&history("cm/past")?, r#""red" → "blue""#)?;
+        says(&history("policy")?, "720h")?;
         m1.kubectl("get configmap with-the-successor").map(drop)
     })
 }

@@ -1,4 +1,4 @@
-//! Takes a snapshot of a stopped store member without changing it.
+//! Takes a snapshot of a stopped store member, with its history, without changing it.
 //!
 //! The member's state may trail its log, and the log's last entries may have been acknowledged by the lost leader. So a
 //! copy of the member runs as the only voter, which applies all of them.
@@ -14,10 +14,12 @@ use anyhow::{Context, Result};
 use balsa_base::atomic_file;
 use balsa_store::Config;
 use balsa_store::config::Url;
-use tonic::transport::Endpoint;
+use tonic::transport::{Channel, Endpoint};
 
 use super::sandbox::{Sandbox, with_server};
+use crate::backup::spool::{self, Spool};
 use crate::backup::take;
+use crate::cluster::machines::backup_policy::Content;
 use crate::host::layout::Layout;
 use crate::host::step;
 
@@ -41,14 +43,25 @@ pub fn save_snapshot(layout: &Layout) -> Result<()> {
         let start = |ready, stop| {
             balsa_store::run::run_member(balsa_store::config::Settings::new(config), ready, stop)
         };
-        let snapshot =
-            with_server("the store", start, take::snapshot(member, &dir, Default::default())).await?;
+        let snapshot = with_server("the store", start, snapshot(member, &dir)).await?;
         let draft = dir.join("snapshot.db");
         let mut file = File::options().write(true).create_new(true).mode(0o600).open(&draft)?;
         io::copy(&mut File::open(snapshot.path())?, &mut file)?;
         file.sync_all()?;
         Ok(atomic_file::commit(&draft, &layout.recovered_file())?)
     })
+}
+
+/// A damaged history must not keep the cluster down. A full disk is an error, because the operator can mend it.
+async fn snapshot(member: Channel, scratch: &Path) -> Result<Spool> {
+    match take::snapshot(member.clone(), scratch, Content { backup_history: Some(true) }).await {
+        Err(error) if !spool::is_to_blame(&error) => {
+            let plain = take::snapshot(member, scratch, Content::default()).await?;
+            eprintln!("warning: this member's history cannot be read, so a new one begins: {error:#}");
+            Ok(plain)
+        }
+        outcome => outcome,
+    }
 }
 
 /// Follows links, so that the copy shares nothing with the original.
