@@ -167,6 +167,11 @@ impl Layout {
         self.data_dir.join("applied.json")
     }
 
+    /// Lists the objects whose pruning waits for the operator, for `kubectl delete -f`.
+    pub fn prune_list_file(&self) -> PathBuf {
+        self.data_dir.join("balsa-prune.yaml")
+    }
+
     /// Whose data this is.
     pub fn node_name_file(&self) -> PathBuf {
         self.data_dir.join("node-name")

@@ -32,7 +32,8 @@ fn read_one(path: &Path) -> Result<Vec<Manifest>> {
     } else {
         Listing { files: [(path.to_owned(), Default::default())].into(), ..Listing::default() }
     };
-    let (manifests, errors) = listing.read(Path::new(""));
+    // Nothing is pruned here, so a repeated key is read as kubectl reads it.
+    let (manifests, errors) = listing.read(Path::new(""), serde_saphyr::DuplicateKeyPolicy::LastWins);
     ensure!(errors.is_empty(), "{}", errors.join("; "));
     ensure!(!listing.files.is_empty(), "it has no .yaml, .yml or .json file");
     Ok(manifests)

@@ -3,11 +3,15 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use balsa_client::{Client, ClientConfig, DeleteOptions, Discovery, Error, ObjectRef, Patch, ResourceType};
+use balsa_client::{
+    Client, ClientConfig, DeleteOptions, Discovery, Error, ListOptions, ObjectKey, ObjectRef, Patch,
+    ResourceType,
+};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Preconditions};
 use serde_json::{Value, json};
 
-use super::claim::{ADOPT, ANNOTATION, Claim, Holder};
+use super::claim::{ADOPT, ANNOTATION, Claim, Holder, InForce};
+use super::ledger::Waiting;
 use super::limits;
 use super::manifest::{Key, Manifest};
 use crate::cluster::machines::leaves::ADMIN;
@@ -15,7 +19,7 @@ use crate::cluster::machines::{Identity, Records};
 use crate::cluster::settings::Settings;
 
 const FIELD_MANAGER: &str = "balsa-apply";
-const PRUNE: &str = "balsa.io/prune";
+pub const PRUNE: &str = "balsa.io/prune";
 /// No object has this resourceVersion, so an apply that names it can only create.
 const ONLY_CREATE: &str = "1";
 
@@ -27,6 +31,8 @@ pub struct Cluster {
     epoch: u64,
     /// The uids of the machines that were looked up, by name. A removed machine has none.
     uids: BTreeMap<String, Option<String>>,
+    /// A PersistentVolumeClaim of each object that owns one, by the owner's uid. Listed before the first deletion.
+    owned_volumes: Option<BTreeMap<String, ObjectKey>>,
 }
 
 impl Cluster {
@@ -41,7 +47,7 @@ impl Cluster {
         }
         let (discovery, own) = (api.discover_all().await?, state.identity.clone());
         let uids = [(own.name.clone(), Some(own.uid.clone()))].into();
-        Ok(Self { api, discovery, own, epoch: state.cluster.epoch, uids })
+        Ok(Self { api, discovery, own, epoch: state.cluster.epoch, uids, owned_volumes: None })
     }
 
     /// Finds the manifest's resource, and fits its namespace to the scope of that resource.
@@ -90,11 +96,20 @@ impl Cluster {
         let version = live.and_then(|live| live.resource_version).unwrap_or_else(|| ONLY_CREATE.to_owned());
         let mut claim = self.with_current_holders(old.clone()).await?;
         let holder = Holder { uid: self.own.uid.clone(), digest: manifest.digest.clone() };
-        if let Some(winner) = claim.hold(&self.own.name, holder) {
+        let conflict = match claim.hold(&self.own.name, holder) {
+            InForce::Own => None,
+            InForce::HeldBy(winner) => Some(format!(
+                "{winner} has applied a different manifest for it: make the files equal, or remove this copy"
+            )),
+            InForce::Unheld => Some(format!(
+                "a later manifest has replaced this copy: update the file, or enforce it with kubectl annotate --overwrite KIND NAME {ANNOTATION}={ADOPT}"
+            )),
+        };
+        if let Some(conflict) = conflict {
             if claim != old {
                 self.patch(ty, key, Patch::Merge(claimed(json!({}), &claim, &version))).await?;
             }
-            bail!("{winner} has applied a different manifest for it: make the files equal, or remove one");
+            bail!(conflict);
         }
         if claim == old && last == Some(&version) {
             return Ok(version);
@@ -104,17 +119,40 @@ impl Cluster {
     }
 
     /// Withdraws this machine's hold on the object, and deletes the object if that was the last one.
-    pub async fn prune(&mut self, key: &Key) -> Result<()> {
-        let Some(ty) = self.resource(key)? else { return Ok(()) };
-        let Some(live) = self.get(&ty, key).await? else { return Ok(()) };
+    ///
+    /// If there is a `doubt` that the removal was meant, or the object itself raises one, nothing changes and the object waits.
+    pub async fn prune(&mut self, key: &Key, doubt: Option<&str>) -> Result<Option<Waiting>> {
+        let Some(ty) = self.resource(key)? else { return Ok(None) };
+        let Some(live) = self.get(&ty, key).await? else { return Ok(None) };
         let mut claim = self.with_current_holders(Claim::of(&live).unwrap_or_default()).await?;
-        if claim.holders.remove(&self.own.name).is_none() {
-            return Ok(());
+        let Some(own) = claim.release(&self.own.name) else { return Ok(None) };
+        if live.deletion_timestamp.is_some() {
+            return Ok(None);
         }
         let wish = live.annotations.as_ref().and_then(|annotations| annotations.get(PRUNE));
-        if !claim.holders.is_empty() || wish.map_or(key.holds_data(), |wish| wish != "true") {
+        let is_told = wish.is_some_and(|wish| wish == "true");
+        let is_kept = !is_told && (wish.is_some() || key.holds_data());
+        if is_kept || (doubt.is_none() && !claim.holders.is_empty()) {
             let version = live.resource_version.unwrap_or_default();
-            return self.patch(&ty, key, Patch::Merge(claimed(json!({}), &claim, &version))).await.map(drop);
+            self.patch(&ty, key, Patch::Merge(claimed(json!({}), &claim, &version))).await?;
+            if is_kept {
+                tracing::warn!(object = %key, "kept an object whose manifest was removed: see {PRUNE}");
+            }
+            return Ok(None);
+        }
+        let doubt = match doubt {
+            Some(doubt) => Some(doubt.to_owned()),
+            None if !claim.is_in_force(&own.digest) => Some("only an outdated copy was removed".to_owned()),
+            // The only volumes that a pod owns are ephemeral.
+            None if is_told || (key.group.is_empty() && key.kind == "Pod") => None,
+            None => self
+                .volume_owned_by(&live)
+                .await?
+                .map(|it| format!("its deletion also deletes the claim {it}")),
+        };
+        if let Some(reason) = doubt {
+            let others = claim.holders.into_keys().collect();
+            return Ok(Some(Waiting { key: key.clone(), version: ty.version, reason, others }));
         }
         let options = DeleteOptions {
             preconditions: Some(Preconditions { uid: live.uid, resource_version: live.resource_version }),
@@ -123,7 +161,27 @@ impl Cluster {
         };
         self.api.delete_untyped(&ty, &key.namespace, &key.name, &options).await?;
         tracing::warn!(object = %key, "deleted an object whose manifest was removed");
-        Ok(())
+        Ok(None)
+    }
+
+    /// Finds a PersistentVolumeClaim that the garbage collector would delete with `owner`, such as a database's.
+    async fn volume_owned_by(&mut self, owner: &ObjectMeta) -> Result<Option<ObjectKey>> {
+        if self.owned_volumes.is_none() {
+            let is_claim = |ty: &&ResourceType| ty.group.is_empty() && ty.kind == "PersistentVolumeClaim";
+            let ty = self.discovery.types.iter().find(is_claim).context("claims are not served")?;
+            let mut owned = BTreeMap::new();
+            for volume in self.api.list_metadata(ty, "", &ListOptions::default()).await?.items {
+                for reference in volume.metadata.owner_references.iter().flatten() {
+                    owned.insert(reference.uid.clone(), ObjectKey::of_meta(&volume.metadata));
+                }
+            }
+            self.owned_volumes = Some(owned);
+        }
+        Ok(self
+            .owned_volumes
+            .as_ref()
+            .zip(owner.uid.as_ref())
+            .and_then(|(owned, uid)| owned.get(uid).cloned()))
     }
 
     fn resource(&self, key: &Key) -> Result<Option<ResourceType>> {
@@ -158,16 +216,16 @@ impl Cluster {
 
     /// Drops the holders that have left the cluster. A machine that is only down keeps its hold.
     async fn with_current_holders(&mut self, mut claim: Claim) -> Result<Claim> {
-        if std::mem::replace(&mut claim.epoch, self.epoch) != self.epoch {
-            claim.holders.clear();
-        }
-        for name in claim.holders.keys() {
-            if !self.uids.contains_key(name) {
-                let record = Records { api: self.api.clone() }.get(name).await?;
+        claim.enter_epoch(self.epoch);
+        for (name, holder) in claim.holders.clone() {
+            if !self.uids.contains_key(&name) {
+                let record = Records { api: self.api.clone() }.get(&name).await?;
                 self.uids.insert(name.clone(), record.filter(|it| !it.is_removed).map(|it| it.identity.uid));
             }
+            if self.uids[&name].as_ref() != Some(&holder.uid) {
+                claim.release(&name);
+            }
         }
-        claim.holders.retain(|name, holder| self.uids[name].as_ref() == Some(&holder.uid));
         Ok(claim)
     }
 }

@@ -2,7 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "runs on a blocking thread")]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::Read;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
@@ -10,19 +10,23 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use nix::fcntl::OFlag;
+use serde_saphyr::DuplicateKeyPolicy;
 
 use super::limits;
 use super::manifest::{self, Manifest};
 use crate::host::presence::if_found;
 
-/// Two listings are equal if no manifest changed between them.
+/// Two listings are equal, except for `skipped`, if no manifest changed between them.
 #[derive(Clone, Default, PartialEq)]
 pub struct Listing {
     /// `None` if the folder is missing. It changes when a file system is unmounted from the folder.
     pub inode: Option<u64>,
-    pub subfolders: Vec<PathBuf>,
+    /// With their inodes.
+    pub subfolders: BTreeMap<PathBuf, u64>,
     /// Size, inode and time of the last change.
     pub files: BTreeMap<PathBuf, (u64, u64, [i64; 2])>,
+    /// The paths of hidden entries, and of files that are not manifests.
+    pub skipped: BTreeSet<String>,
     pub errors: Vec<String>,
 }
 
@@ -49,21 +53,22 @@ impl Listing {
             *entries += 1;
             ensure!(*entries <= limits::ENTRIES, "it has more than {} files: remove some", limits::ENTRIES);
             let entry = entry?;
+            let path = entry.path();
             if entry.file_name().as_encoded_bytes().starts_with(b".") {
+                self.skipped.insert(path.to_string_lossy().into_owned());
                 continue;
             }
-            let path = entry.path();
             let is_manifest =
                 path.extension().is_some_and(|end| end == "yaml" || end == "yml" || end == "json");
             match path.metadata() {
                 Ok(found) if found.is_dir() => {
                     self.add_folder(&path, depth + 1, entries)?;
-                    self.subfolders.push(path);
+                    self.subfolders.insert(path, found.ino());
                 }
                 Ok(found) if is_manifest => {
                     self.files.insert(path, (found.len(), found.ino(), [found.ctime(), found.ctime_nsec()]));
                 }
-                Ok(_) => {}
+                Ok(_) => drop(self.skipped.insert(path.to_string_lossy().into_owned())),
                 // A broken link of any name may have led to a folder of manifests.
                 Err(error) => self.errors.push(format!("{}: {error}", path.display())),
             }
@@ -71,14 +76,34 @@ impl Listing {
         Ok(())
     }
 
+    /// The inodes of the folders that lead to `file`, from the top and as far as they exist.
+    pub fn inodes_above(&self, root: &Path, file: &str) -> Vec<u64> {
+        let path = root.join(file);
+        let mut inodes = Vec::from_iter(path.ancestors().filter_map(|it| self.subfolders.get(it).copied()));
+        inodes.extend(self.inode);
+        inodes.reverse();
+        inodes
+    }
+
+    /// Finds the name of a backup or swap file of `file`, such as `app.yaml~`, `app.yaml.rpmsave` or `.app.yaml.swp`.
+    pub fn leftover_of(&self, root: &Path, file: &str) -> Option<&str> {
+        let path = root.join(file);
+        let name = path.file_name()?.to_string_lossy();
+        ["", ".", "#"].into_iter().find_map(|mark| {
+            let prefix = path.with_file_name(format!("{mark}{name}")).to_string_lossy().into_owned();
+            let found = self.skipped.range(prefix.clone()..).next().filter(|it| it.starts_with(&prefix))?;
+            found.rsplit('/').next()
+        })
+    }
+
     /// Returns the objects of the sound files in the order of applying, and the errors of the others.
-    pub fn read(&self, root: &Path) -> (Vec<Manifest>, Vec<String>) {
+    pub fn read(&self, root: &Path, repeated_keys: DuplicateKeyPolicy) -> (Vec<Manifest>, Vec<String>) {
         let (mut manifests, mut errors, mut total_bytes) = (Vec::new(), self.errors.clone(), 0);
         for path in self.files.keys() {
-            let name = path.strip_prefix(root).unwrap_or(path).to_string_lossy();
+            let name = name_below(root, path);
             let parsed = read_file(path).and_then(|text| {
                 total_bytes += text.len() as u64;
-                manifest::parse(&name, &text)
+                manifest::parse(&name, &text, repeated_keys)
             });
             match parsed {
                 Ok(more) => manifests.extend(more),
@@ -95,6 +120,11 @@ impl Listing {
         manifests.sort_by_key(|manifest| manifest.key.rank());
         (manifests, errors)
     }
+}
+
+/// The name of a file in messages and in the ledger.
+pub fn name_below(root: &Path, path: &Path) -> String {
+    path.strip_prefix(root).unwrap_or(path).to_string_lossy().into_owned()
 }
 
 fn read_file(path: &Path) -> Result<Vec<u8>> {
@@ -136,7 +166,7 @@ mod tests {
         symlink("absent", root.join("broken")).unwrap();
         nix::unistd::mkfifo(&root.join("fifo.yaml"), nix::sys::stat::Mode::S_IRWXU).unwrap();
         File::create(root.join("huge.json")).unwrap().set_len(1 << 36).unwrap();
-        let (manifests, errors) = Listing::of(root).read(root);
+        let (manifests, errors) = Listing::of(root).read(root, DuplicateKeyPolicy::Error);
         assert_eq!(manifests.iter().map(|it| it.file.as_str()).collect::<Vec<_>>(), ["sub/z.yml", "a.yaml"]);
         assert_eq!(errors.len(), 4, "{errors:?}");
 

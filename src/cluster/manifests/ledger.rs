@@ -10,6 +10,7 @@ use balsa_base::blocking::in_place;
 use serde::{Deserialize, Serialize};
 
 use super::manifest::Key;
+use super::sources::Sources;
 use crate::cluster::machines::State;
 use crate::host::layout::Layout;
 use crate::host::presence::read_if_there;
@@ -19,6 +20,23 @@ pub struct Ledger {
     membership: String,
     pub folder_inode: Option<u64>,
     pub objects: BTreeSet<Key>,
+    /// Each file as it was before it lost one of `objects`, or else as it is.
+    #[serde(default)]
+    pub sources: Sources,
+    /// These are not in `objects`, so an older version of Balsa does not prune them either.
+    #[serde(default)]
+    pub waiting: Vec<Waiting>,
+}
+
+/// An object without a manifest that only the operator may delete.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+pub struct Waiting {
+    pub key: Key,
+    /// A version in which the object is served.
+    pub version: String,
+    pub reason: String,
+    /// The other machines that hold the object.
+    pub others: Vec<String>,
 }
 
 impl Ledger {
@@ -30,6 +48,24 @@ impl Ledger {
         Ok(saved
             .filter(|saved| saved.membership == membership)
             .unwrap_or(Self { membership, ..Self::default() }))
+    }
+
+    /// Takes note of what the folder has now.
+    pub fn record(&mut self, now: &Sources) {
+        let present = now.keys();
+        self.waiting.retain(|waiting| !present.contains(&waiting.key));
+        self.objects.extend(present.into_iter().cloned());
+        let missing = self.missing(now);
+        self.sources.0.retain(|_, source| source.objects.iter().any(|key| missing.contains(key)));
+        for (file, source) in now.0.iter().filter(|(_, source)| !source.objects.is_empty()) {
+            self.sources.0.entry(file.clone()).or_insert_with(|| source.clone());
+        }
+    }
+
+    /// The objects that are in no file now, and are not waiting yet.
+    pub fn missing(&self, now: &Sources) -> BTreeSet<Key> {
+        let present = now.keys();
+        self.objects.iter().filter(|key| !present.contains(key)).cloned().collect()
     }
 
     /// Writes the file if `change` changed something.
@@ -46,7 +82,24 @@ impl Ledger {
 
 #[cfg(test)]
 mod tests {
+    use super::super::sources::Source;
     use super::*;
+
+    #[test]
+    fn a_ledger_of_the_released_version_is_read_and_a_wait_ends_when_the_manifest_returns() {
+        let text = r#"{"membership":"m","folder_inode":1,"objects":[{"group":"","kind":"K","namespace":"","name":"a"}]}"#;
+        let mut ledger: Ledger = serde_json::from_str(text).unwrap();
+        let key = ledger.objects.pop_first().unwrap();
+        let waiting =
+            Waiting { key: key.clone(), version: "v1".into(), reason: "cut".into(), others: Vec::new() };
+        ledger.waiting.push(waiting);
+        ledger.record(&Sources::default());
+        assert!(ledger.waiting.len() == 1 && ledger.missing(&Sources::default()).is_empty());
+
+        let source = Source { objects: vec![key.clone()], folders: vec![1] };
+        ledger.record(&Sources([("a.yaml".to_owned(), source)].into()));
+        assert!(ledger.waiting.is_empty() && ledger.objects.contains(&key));
+    }
 
     #[test]
     fn a_restore_or_another_cluster_starts_with_nothing_to_prune() {

@@ -25,6 +25,11 @@ pub const DEPTH: usize = 8;
 pub const OBJECTS: usize = 10_000;
 /// Keys and values of one file.
 pub const YAML_NODES: usize = 1_000_000;
+/// Digests that an object's annotation remembers, at 19 bytes each.
+pub const SUPERSEDED: usize = 8;
+/// Removing fewer files at once is an ordinary change, even if they are all that the folder has.
+pub const MANY_FILES: usize = 3;
 /// A machine's whole report must fit in 32 KiB.
 pub const REPORTED_ERRORS: usize = 5;
+pub const REPORTED_OBJECTS: usize = 10;
 pub const REPORTED_CHARS: usize = 400;

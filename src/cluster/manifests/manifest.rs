@@ -2,10 +2,11 @@
 
 use std::fmt;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 use balsa_machinery::json::text;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use serde_saphyr::DuplicateKeyPolicy;
 use sha2::{Digest, Sha256};
 
 use super::limits;
@@ -21,6 +22,8 @@ pub struct Key {
 
 pub struct Manifest {
     pub file: String,
+    /// The object's position in its file, from 1.
+    pub number: usize,
     /// The namespace is as written, until discovery has told the kind's scope.
     pub key: Key,
     pub version: String,
@@ -49,7 +52,9 @@ impl Key {
     pub fn holds_data(&self) -> bool {
         matches!(
             (self.group.as_str(), self.kind.as_str()),
-            ("", "Namespace" | "PersistentVolume" | "PersistentVolumeClaim") | ("apiextensions.k8s.io", _)
+            ("", "Namespace" | "PersistentVolume" | "PersistentVolumeClaim")
+                | ("snapshot.storage.k8s.io", "VolumeSnapshot" | "VolumeSnapshotContent")
+                | ("apiextensions.k8s.io", _)
         )
     }
 }
@@ -62,9 +67,9 @@ impl fmt::Display for Key {
 }
 
 /// One mistake fails the whole file. Errors quote no line, because it may belong to a Secret.
-pub fn parse(file: &str, yaml: &[u8]) -> Result<Vec<Manifest>> {
+pub fn parse(file: &str, yaml: &[u8], repeated_keys: DuplicateKeyPolicy) -> Result<Vec<Manifest>> {
     let options = serde_saphyr::options! {
-        duplicate_keys: serde_saphyr::DuplicateKeyPolicy::LastWins,
+        duplicate_keys: repeated_keys,
         legacy_octal_numbers: true,
         with_snippet: false,
         budget: serde_saphyr::budget! {
@@ -74,7 +79,7 @@ pub fn parse(file: &str, yaml: &[u8]) -> Result<Vec<Manifest>> {
         },
     };
     let documents = serde_saphyr::from_bytes_multiple_with_options::<Value, Vec<Value>>(yaml, options)
-        .map_err(|error| anyhow::anyhow!("{error}"))?;
+        .map_err(syntax_error)?;
     let objects = documents.into_iter().filter(|document| !document.is_null()).flat_map(|mut document| {
         let is_list = text(&document, "/kind").ends_with("List");
         let items =
@@ -83,11 +88,20 @@ pub fn parse(file: &str, yaml: &[u8]) -> Result<Vec<Manifest>> {
     });
     objects
         .zip(1..)
-        .map(|(object, number)| manifest(file, object).with_context(|| format!("object {number}")))
+        .map(|(object, number)| manifest(file, number, object).with_context(|| format!("object {number}")))
         .collect()
 }
 
-fn manifest(file: &str, mut object: Value) -> Result<Manifest> {
+fn syntax_error(error: serde_saphyr::Error) -> anyhow::Error {
+    match error {
+        serde_saphyr::Error::DuplicateMappingKey { location, .. } => {
+            anyhow!("line {} repeats a key: remove it, or put --- between two objects", location.line())
+        }
+        other => anyhow!("{other}"),
+    }
+}
+
+fn manifest(file: &str, number: usize, mut object: Value) -> Result<Manifest> {
     let [api_version, kind, name, namespace] =
         ["/apiVersion", "/kind", "/metadata/name", "/metadata/namespace"]
             .map(|at| text(&object, at).to_owned());
@@ -114,6 +128,7 @@ fn manifest(file: &str, mut object: Value) -> Result<Manifest> {
     let json = object.to_string();
     Ok(Manifest {
         file: file.to_owned(),
+        number,
         key: Key { group: group.to_owned(), kind, namespace, name },
         version: version.to_owned(),
         digest: data_encoding::HEXLOWER.encode(&Sha256::digest(&json)[..8]),
@@ -123,7 +138,23 @@ fn manifest(file: &str, mut object: Value) -> Result<Manifest> {
 
 #[cfg(test)]
 mod tests {
-    use super::parse;
+    use super::*;
+
+    fn parse(file: &str, yaml: &[u8]) -> Result<Vec<Manifest>> {
+        super::parse(file, yaml, DuplicateKeyPolicy::Error)
+    }
+
+    #[test]
+    fn a_forgotten_separator_is_an_error() {
+        let object = |name| format!("apiVersion: v1\nkind: A\nmetadata: {{name: {name}}}\n");
+        let error = parse("f", (object("a") + &object("b")).as_bytes()).err().unwrap();
+        assert_eq!(error.to_string(), "line 4 repeats a key: remove it, or put --- between two objects");
+
+        let json = r#"{"apiVersion": "v1", "kind": "A", "metadata": {"name": "a"}}"#;
+        assert!(!parse("f", format!("{json}\n{json}").as_bytes()).is_ok_and(|found| found.len() < 2));
+        let overridden = object("a") + "base: &base {size: 1}\nspec: {<<: *base, size: 2}";
+        assert!(parse("f", overridden.as_bytes()).unwrap()[0].json.contains(r#""spec":{"size":2}"#));
+    }
 
     #[test]
     fn files_are_read_as_kubectl_reads_them() {
@@ -137,6 +168,7 @@ mod tests {
         for broken in [
             "hunter2",
             "[hunter2]",
+            "{apiVersion: v1, kind: A, metadata: {name: a}, data: {hunter2: a, hunter2: b}}",
             "password: \"hunter2",
             "{apiVersion: v1, kind: A, metadata: {generateName: a}}",
             "{apiVersion: v1, kind: A, metadata: {name: a/b}}",

@@ -1,21 +1,26 @@
 //! Applies a control plane's folder of manifests, keeps it applied, and prunes the objects of removed files.
 //!
 //! An object is changed only if it has a [`claim`]. It is deleted only if it is also in this machine's [`ledger`], no
-//! other control plane holds it, and the whole folder was applied without an error.
+//! other control plane holds it, the whole folder was applied without an error, and its removal does not look like an
+//! [`accident`]. An object whose removal does look like one waits for the operator, who finds it in the [`report`].
 
+mod accident;
 mod claim;
 mod cluster;
 pub mod folder;
 mod ledger;
 mod limits;
 pub mod manifest;
+mod report;
 mod round;
+mod sources;
 
 use anyhow::Result;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::cluster::duty::DutyContext;
 use crate::cluster::machines::folder_watch::FolderWatch;
+use report::Reporter;
 use round::{Outcome, Reconciler};
 
 pub async fn run(context: DutyContext) -> Result<()> {
@@ -31,7 +36,8 @@ pub async fn run(context: DutyContext) -> Result<()> {
         tracing::warn!(%error, "cannot create {}", layout.apply_dir().display());
     }
     let mut reconciler = Reconciler::new(context.settings.clone());
-    let (mut pause, mut reported) = (limits::RETRY.first, Vec::new());
+    let mut reporter = Reporter::new(context.clone());
+    let mut pause = limits::RETRY.first;
     loop {
         let outcome =
             reconciler.round().await.unwrap_or_else(|error| Outcome::Failed(vec![format!("{error:#}")]));
@@ -48,10 +54,10 @@ pub async fn run(context: DutyContext) -> Result<()> {
         // One failure is normal: a custom resource must wait until its CRD is served.
         let is_first_failure = !errors.is_empty() && pause == limits::RETRY.first;
         pause = if errors.is_empty() { limits::RETRY.first } else { limits::RETRY.after(pause) };
-        if !is_first_failure && errors != reported {
-            report(&context, &errors);
-            reported = errors;
+        if !is_first_failure {
+            reporter.errors(errors, &reconciler.postponed);
         }
+        reporter.waiting(&reconciler.waiting).await;
         if wait_for_change(&context, &mut reconciler, next).await? {
             pause = limits::RETRY.first;
             sleep(limits::SETTLE).await;
@@ -68,7 +74,7 @@ async fn wait_for_change(
     let layout = &context.settings.layout;
     // The watch of the parent notices that the folder itself is moved or replaced.
     let mut folders = vec![layout.data_dir.clone(), layout.apply_dir()];
-    folders.extend_from_slice(&reconciler.listing.subfolders);
+    folders.extend(reconciler.listing.subfolders.keys().cloned());
     let mut watch = FolderWatch::new(folders);
     while !reconciler.has_changed().await? {
         if timeout_at(deadline, watch.changed()).await.is_err() {
@@ -76,19 +82,4 @@ async fn wait_for_change(
         }
     }
     Ok(true)
-}
-
-fn report(context: &DutyContext, errors: &[String]) {
-    let folder = context.settings.layout.apply_dir();
-    let mut problem = format!("{} has errors, and pruning waits until they are fixed:", folder.display());
-    for (position, error) in errors.iter().enumerate() {
-        tracing::warn!(folder = %folder.display(), error, "cannot apply a manifest");
-        if position < limits::REPORTED_ERRORS {
-            problem += &format!("\n    {:.*}", limits::REPORTED_CHARS, error.replace(char::is_control, " "));
-        }
-    }
-    if errors.len() > limits::REPORTED_ERRORS {
-        problem += &format!("\n    the log has {} more", errors.len() - limits::REPORTED_ERRORS);
-    }
-    context.set_problem("manifests", (!errors.is_empty()).then_some(problem));
 }

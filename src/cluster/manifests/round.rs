@@ -6,13 +6,16 @@ use std::sync::Arc;
 use anyhow::{Result, ensure};
 use balsa_base::task::spawn_blocking;
 use balsa_client::ResourceType;
+use serde_saphyr::DuplicateKeyPolicy;
 use tokio::time::Instant;
 
+use super::accident::Change;
 use super::cluster::Cluster;
 use super::folder::Listing;
-use super::ledger::Ledger;
+use super::ledger::{Ledger, Waiting};
 use super::limits;
 use super::manifest::{Key, Manifest};
+use super::sources::Sources;
 use crate::cluster::settings::Settings;
 use crate::host::retry::until_done;
 
@@ -22,6 +25,10 @@ pub struct Reconciler {
     changed_at: Instant,
     /// The resourceVersion of each object after its last apply.
     versions: BTreeMap<Key, String>,
+    /// The ledger's, as of the last round.
+    pub waiting: Vec<Waiting>,
+    /// The objects of removed files that the last round did not prune, because of its errors.
+    pub postponed: Vec<Key>,
 }
 
 pub enum Outcome {
@@ -35,13 +42,22 @@ pub enum Outcome {
 
 impl Reconciler {
     pub fn new(settings: Arc<Settings>) -> Self {
-        Self { settings, listing: Listing::default(), changed_at: Instant::now(), versions: BTreeMap::new() }
+        Self {
+            settings,
+            listing: Listing::default(),
+            changed_at: Instant::now(),
+            versions: BTreeMap::new(),
+            waiting: Vec::new(),
+            postponed: Vec::new(),
+        }
     }
 
     /// Lists the folder again.
     pub async fn has_changed(&mut self) -> Result<bool> {
         let root = self.settings.layout.apply_dir();
         let listing = spawn_blocking(move || Listing::of(&root)).await?;
+        // An editor's swap file must not delay a round.
+        self.listing.skipped.clone_from(&listing.skipped);
         let has_changed = listing != self.listing;
         if has_changed {
             (self.listing, self.changed_at) = (listing, Instant::now());
@@ -54,14 +70,16 @@ impl Reconciler {
             return Ok(Outcome::Unsettled);
         }
         let settings = self.settings.clone();
+        self.postponed.clear();
         let mut ledger = Ledger::load(&settings.layout, &settings.state)?;
+        self.waiting.clone_from(&ledger.waiting);
         if self.listing.files.is_empty() {
             ensure!(self.listing.errors.is_empty(), "{}", self.listing.errors.join("; "));
-            if ledger.objects.is_empty() {
+            if ledger.objects.is_empty() && ledger.waiting.is_empty() {
                 return Ok(Outcome::Done);
             }
             ensure!(
-                self.listing.inode == ledger.folder_inode,
+                ledger.objects.is_empty() || self.listing.inode == ledger.folder_inode,
                 "the folder is missing, or an empty one took its place: bring it back, or remove {} to keep its objects without it",
                 settings.layout.applied_file().display()
             );
@@ -69,31 +87,65 @@ impl Reconciler {
         let mut cluster =
             until_done("the API server to apply manifests", || Cluster::connect(&settings)).await;
         let (listing, root) = (self.listing.clone(), settings.layout.apply_dir());
-        let (manifests, mut errors) = spawn_blocking(move || listing.read(&root)).await?;
+        let (manifests, mut errors) =
+            spawn_blocking(move || listing.read(&root, DuplicateKeyPolicy::Error)).await?;
         if self.has_changed().await? {
             return Ok(Outcome::Unsettled);
         }
-        let wanted = resolve(&cluster, manifests, &mut errors);
+        let resolved = resolve(&cluster, manifests, &mut errors);
+        let root = settings.layout.apply_dir();
+        let now = Sources::of(&self.listing, &root, resolved.iter().map(|(_, manifest)| manifest));
         // The ledger comes first, so that a crash leaves no object that would never be pruned.
         ledger.change(&settings.layout, |ledger| {
             ledger.folder_inode = self.listing.inode;
-            ledger.objects.extend(wanted.iter().map(|(_, manifest)| manifest.key.clone()));
+            ledger.record(&now);
         })?;
+        self.waiting.clone_from(&ledger.waiting);
         let last = std::mem::take(&mut self.versions);
-        for (ty, manifest) in wanted {
+        for (ty, manifest) in without_repeats(resolved, &mut errors) {
             match cluster.apply(&ty, &manifest, last.get(&manifest.key)).await {
                 Ok(version) => drop(self.versions.insert(manifest.key, version)),
                 Err(error) => errors.push(format!("{}: {}: {error:#}", manifest.file, manifest.key)),
             }
         }
+        self.check_waiting(&mut cluster, &mut ledger, &mut errors).await?;
         // After an error, an object that seems removed may be in a broken file, or its successor may have been refused.
-        if errors.is_empty() { self.prune(&mut cluster, ledger).await } else { Ok(Outcome::Failed(errors)) }
+        if !errors.is_empty() {
+            let missing = ledger.missing(&now);
+            let removed = ledger.sources.0.iter().filter(|(file, _)| !now.0.contains_key(*file));
+            let objects = removed.flat_map(|(_, source)| &source.objects);
+            self.postponed =
+                objects.filter(|key| missing.contains(key) && !key.holds_data()).cloned().collect();
+            return Ok(Outcome::Failed(errors));
+        }
+        self.prune(&mut cluster, ledger, &now).await
     }
 
-    async fn prune(&mut self, cluster: &mut Cluster, mut ledger: Ledger) -> Result<Outcome> {
-        let mut removed: Vec<Key> =
-            ledger.objects.iter().filter(|key| !self.versions.contains_key(key)).cloned().collect();
-        if removed.is_empty() {
+    /// Forgets the waiting objects that the operator has deleted, or has marked to be kept. It deletes nothing.
+    async fn check_waiting(
+        &mut self,
+        cluster: &mut Cluster,
+        ledger: &mut Ledger,
+        errors: &mut Vec<String>,
+    ) -> Result<()> {
+        let mut waiting = Vec::new();
+        for old in &ledger.waiting {
+            match cluster.prune(&old.key, Some(&old.reason)).await {
+                Ok(still) => waiting.extend(still),
+                Err(error) => {
+                    errors.push(format!("look for {}: {error:#}", old.key));
+                    waiting.push(old.clone());
+                }
+            }
+        }
+        ledger.change(&self.settings.layout, |ledger| ledger.waiting = waiting)?;
+        self.waiting.clone_from(&ledger.waiting);
+        Ok(())
+    }
+
+    async fn prune(&mut self, cluster: &mut Cluster, mut ledger: Ledger, now: &Sources) -> Result<Outcome> {
+        let missing = ledger.missing(now);
+        if missing.is_empty() {
             return Ok(Outcome::Done);
         }
         if self.has_changed().await? {
@@ -102,34 +154,54 @@ impl Reconciler {
         if self.changed_at.elapsed() < limits::PRUNE_DELAY {
             return Ok(Outcome::PruneAt(self.changed_at + limits::PRUNE_DELAY));
         }
+        let root = &self.settings.layout.apply_dir();
+        let doubt =
+            Change { root, listing: &self.listing, before: &ledger.sources, now, missing: &missing }.doubt();
+        let mut removed = Vec::from_iter(missing);
         removed.sort_by_key(Key::rank);
-        let (mut remaining, mut errors) = (ledger.objects.clone(), Vec::new());
+        let mut next = ledger.clone();
+        let mut errors = Vec::new();
         while let Some(key) = removed.pop() {
-            if let Err(error) = cluster.prune(&key).await {
-                errors.push(format!("prune {key}: {error:#}"));
-            } else {
-                remaining.remove(&key);
+            match cluster.prune(&key, doubt.as_deref()).await {
+                Ok(waiting) => {
+                    next.objects.remove(&key);
+                    next.waiting.extend(waiting);
+                }
+                Err(error) => errors.push(format!("prune {key}: {error:#}")),
             }
         }
-        ledger.change(&self.settings.layout, |ledger| ledger.objects = remaining)?;
+        next.record(now);
+        ledger.change(&self.settings.layout, |ledger| *ledger = next)?;
+        self.waiting = ledger.waiting;
         Ok(if errors.is_empty() { Outcome::Done } else { Outcome::Failed(errors) })
     }
 }
 
-/// Returns each object once. An object with two different manifests is left out.
+/// Returns the manifests whose kinds the cluster has.
 fn resolve(
     cluster: &Cluster,
     manifests: Vec<Manifest>,
     errors: &mut Vec<String>,
 ) -> Vec<(ResourceType, Manifest)> {
+    let mut resolved = Vec::new();
+    for mut manifest in manifests {
+        match cluster.resolve(&mut manifest) {
+            Ok(ty) => resolved.push((ty, manifest)),
+            Err(error) => errors.push(format!("{}: {}: {error:#}", manifest.file, manifest.key)),
+        }
+    }
+    resolved
+}
+
+/// Returns each object once. An object with two different manifests is left out.
+fn without_repeats(
+    resolved: Vec<(ResourceType, Manifest)>,
+    errors: &mut Vec<String>,
+) -> Vec<(ResourceType, Manifest)> {
     let mut wanted: Vec<Option<(ResourceType, Manifest)>> = Vec::new();
     let mut positions = BTreeMap::new();
-    for mut manifest in manifests {
-        let resolved = cluster.resolve(&mut manifest);
+    for (ty, manifest) in resolved {
         let Manifest { file, key, digest, .. } = &manifest;
-        let Ok(ty) = resolved.map_err(|error| errors.push(format!("{file}: {key}: {error:#}"))) else {
-            continue;
-        };
         let position = *positions.entry(key.clone()).or_insert(wanted.len());
         if position == wanted.len() {
             wanted.push(Some((ty, manifest)));

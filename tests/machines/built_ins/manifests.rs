@@ -1,4 +1,4 @@
-//! Two control planes apply different folders, and prune only what is theirs alone.
+//! Two control planes apply different folders, prune only what is theirs alone, and wait after an accident.
 
 use std::fs;
 
@@ -24,6 +24,14 @@ spec:
   names: { kind: Widget, plural: widgets }
   versions: [{ name: v1, served: true, storage: true, schema: { openAPIV3Schema: { type: object } } }]
 ";
+/// The garbage collector would delete the claim with the ConfigMap whose uid replaces `UID`.
+const OWNED_CLAIM: &str = "
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: { name: data, ownerReferences: [{ apiVersion: v1, kind: ConfigMap, name: database, uid: UID }] }
+spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Mi } } }
+";
+const LIST: &str = "/var/lib/balsa/balsa-prune.yaml";
 const GET_WIDGET: &str = "get --raw /apis/example.com/v1/namespaces/app/widgets/first";
 
 pub fn check(m1: &Machine, m2: &Machine) -> Result<()> {
@@ -38,6 +46,8 @@ pub fn check(m1: &Machine, m2: &Machine) -> Result<()> {
     for name in ["shared", "foreign", "adopted", "replaced", "moved"] {
         put(m1, name, "one")?;
     }
+    put(m2, "database", "one")?;
+    put(m2, "removed", "one")?;
     m1.kubectl_says(GET_WIDGET, "first")?;
     reports(m2, "foreign.yaml: ConfigMap default/foreign: it exists and is not from this folder")?;
     has("adopted", "one")?;
@@ -60,18 +70,37 @@ pub fn check(m1: &Machine, m2: &Machine) -> Result<()> {
     m1.kubectl("delete configmap replaced")?;
     m1.write("replaced")?;
 
+    // m1 goes on in the folder that took the old one's place, while two files are removed from m2's on purpose.
     fs::rename(away.join("moved.yaml"), folder.join("renamed.yml"))?;
-    until("pruning has finished", || {
-        ensure!(!fs::read_to_string(m1.data_dir().join("applied.json"))?.contains("Widget"));
+    let uid = m1.kubectl("get configmap database -o jsonpath={.metadata.uid}")?;
+    m1.apply(&OWNED_CLAIM.replace("UID", uid.trim()))?;
+    m2.sh("cd /var/lib/balsa/apply; rm database.yaml removed.yaml")?;
+    reports(m2, "Secret app/login: the folder of adopted.yaml was replaced or has lost its mount")?;
+    reports(m1, "ConfigMap default/database: its deletion also deletes the claim default/data")?;
+    reports(m1, &format!("kubectl delete -f {LIST}"))?;
+    m1.kubectl(GET_WIDGET)?;
+    has("adopted", "one")?;
+
+    // An object whose manifest returns leaves the list, and the others stay on it.
+    put(m1, "shared", "three")?;
+    until("the list is shorter", || {
+        let list = m1.sh(&format!("cat {LIST}"))?;
+        ensure!(!list.contains("shared") && list.contains("Widget"), "{list}");
         Ok(())
     })?;
-    for line in [GET_WIDGET, "get configmap adopted", "-n app get secret login"] {
+    m1.kubectl(&format!("delete -f {LIST}"))?;
+    m2.kubectl(&format!("annotate --overwrite -f {LIST} balsa.io/prune=false"))?;
+    // A change of the folder saves the wait for the next round.
+    put(m1, "shared", "three")?;
+    put(m2, "shared", "three")?;
+    for line in [GET_WIDGET, "get configmap adopted", "get configmap removed", "-n app get secret login"] {
         refuses(m1, line, "NotFound")?;
     }
     let kept =
-        m1.kubectl("get -o yaml cm/shared cm/foreign cm/replaced cm/moved ns/app crd/widgets.example.com")?;
+        m1.kubectl("get -o yaml cm/shared cm/foreign cm/replaced cm/moved cm/database pvc/data ns/app crd/widgets.example.com")?;
     ensure!(!kept.contains("deletionTimestamp"), "{kept}");
-    until("no problem is left", || m1.balsa("status")).map(drop)
+    until("no problem is left", || m1.balsa("status"))?;
+    m1.sh(&format!("test ! -e {LIST}")).map(drop)
 }
 
 fn put(machine: &Machine, name: &str, value: &str) -> Result<()> {

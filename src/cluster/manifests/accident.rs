@@ -1,0 +1,166 @@
+//! Decides, without I/O, whether objects went missing from the folder by accident.
+//!
+//! Removing a file, and removing or renaming an object in a file, are taken as meant. A change is in doubt if a lost mount,
+//! a failed generator, a broken transfer or a crashed editor would leave the folder in the same state. One doubt holds back
+//! the whole change, because its other objects may have been on their way into the damaged file.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use super::folder::Listing;
+use super::limits;
+use super::manifest::Key;
+use super::sources::{Source, Sources};
+
+pub struct Change<'a> {
+    pub root: &'a Path,
+    pub listing: &'a Listing,
+    pub before: &'a Sources,
+    pub now: &'a Sources,
+    /// The objects that are in no file any more.
+    pub missing: &'a BTreeSet<Key>,
+}
+
+impl Change<'_> {
+    /// Returns the reason why the change looks like an accident.
+    pub fn doubt(&self) -> Option<String> {
+        let affected = || self.before.0.iter().filter(|(_, source)| self.lost_by(source) > 0);
+        if let Some(doubt) = affected().find_map(|(file, source)| self.doubt_about(file, source)) {
+            return Some(doubt);
+        }
+        let removed = affected().filter(|(file, _)| !self.now.0.contains_key(*file)).count();
+        if removed >= limits::MANY_FILES && 2 * removed > self.before.0.len() {
+            return Some(format!("{removed} of {} files disappeared at once", self.before.0.len()));
+        }
+        let recorded = self.before.keys();
+        let unknown = self.missing.iter().find(|key| !recorded.contains(key))?;
+        Some(format!("there is no record of the file that had {unknown}"))
+    }
+
+    fn doubt_about(&self, file: &str, before: &Source) -> Option<String> {
+        let folders = self.listing.inodes_above(self.root, file);
+        if folders.iter().zip(&before.folders).any(|(now, before)| now != before) {
+            return Some(format!("the folder of {file} was replaced or has lost its mount"));
+        }
+        let Some(now) = self.now.0.get(file) else {
+            let leftover = self.listing.leftover_of(self.root, file)?;
+            return Some(format!("{file} is gone, but {leftover} is still there"));
+        };
+        let has_lost_its_end = before.objects.last().is_some_and(|last| self.missing.contains(last));
+        if now.objects.is_empty() {
+            Some(format!("{file} has no objects any more"))
+        } else if has_lost_its_end && now.objects.len() < before.objects.len() {
+            Some(format!("{file} has lost its end"))
+        } else if self.lost_by(before) > now.objects.len() {
+            Some(format!("{file} has lost most of its objects"))
+        } else {
+            None
+        }
+    }
+
+    fn lost_by(&self, source: &Source) -> usize {
+        source.objects.iter().filter(|key| self.missing.contains(key)).count()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use serde_saphyr::DuplicateKeyPolicy;
+
+    use super::super::ledger::Ledger;
+    use super::*;
+
+    /// `objects` prints a file. The Namespace is applied first, but is the last object of its file.
+    const FUNCTIONS: &str = r#"
+        objects() { for name; do printf -- '---\n{apiVersion: v1, kind: Pod, metadata: {name: %s}}\n' $name; done; }
+        namespace() { printf -- '---\n{apiVersion: v1, kind: Namespace, metadata: {name: last}}\n'; }
+    "#;
+    const START: &str = "mkdir -p sub/deep; objects a b c d > app.yaml; objects one > one.yaml
+        objects deep > sub/deep/deep.yaml; { objects x; namespace; } > ranked.yaml";
+
+    /// Runs a script in the folder, and then does what a round does before it prunes.
+    fn step(root: &Path, ledger: &mut Ledger, script: &str) -> (usize, Option<String>) {
+        let status =
+            Command::new("sh").arg("-ec").arg(FUNCTIONS.to_owned() + script).current_dir(root).status();
+        assert!(status.unwrap().success(), "{script}");
+        let listing = &Listing::of(root);
+        let (manifests, errors) = listing.read(root, DuplicateKeyPolicy::Error);
+        assert!(errors.is_empty(), "{errors:?}");
+        let now = &Sources::of(listing, root, manifests.iter());
+        ledger.record(now);
+        // The decision must not depend on anything that a restart forgets.
+        *ledger = serde_json::from_str(&serde_json::to_string(ledger).unwrap()).unwrap();
+        let missing = &ledger.missing(now);
+        (missing.len(), Change { root, listing, before: &ledger.sources, now, missing }.doubt())
+    }
+
+    fn after(script: &str) -> (usize, Option<String>) {
+        let parent = tempfile::tempdir().unwrap();
+        let root = &parent.path().join("apply");
+        std::fs::create_dir(root).unwrap();
+        let mut ledger = Ledger::default();
+        assert_eq!(step(root, &mut ledger, START), (0, None));
+        let first = step(root, &mut ledger, script);
+        assert_eq!(step(root, &mut ledger, ""), first, "a second round differs after {script}");
+        first
+    }
+
+    #[test]
+    fn ordinary_changes_are_pruned() {
+        for (script, missing) in [
+            ("rm app.yaml", 4),
+            ("rm app.yaml one.yaml", 5),
+            ("rm -r sub", 1),
+            ("rm sub/deep/deep.yaml", 1),
+            ("rm one.yaml; touch one.md", 1),
+            ("objects a c d > app.yaml; touch .app.yaml.swp", 1),
+            ("objects a b c renamed > app.yaml", 1),
+            ("objects renamed > one.yaml", 1),
+            ("namespace > ranked.yaml", 1),
+            ("objects a b > app.yaml; objects c d > split.yaml", 0),
+            ("mkdir moved; mv *.yaml moved", 0),
+            ("cp -r ../apply ../new; mv ../apply ../old; mv ../new ../apply", 0),
+        ] {
+            assert_eq!(after(script), (missing, None), "{script}");
+        }
+    }
+
+    #[test]
+    fn accidents_wait() {
+        for (script, missing, doubt) in [
+            ("printf '# generated\\n---\\n' > app.yaml", 4, "app.yaml has no objects any more"),
+            ("echo '{apiVersion: v1, kind: List, items: []}' > one.yaml", 1, "one.yaml has no objects"),
+            ("objects a b c > app.yaml", 1, "app.yaml has lost its end"),
+            ("objects x > ranked.yaml", 1, "ranked.yaml has lost its end"),
+            ("objects d > app.yaml", 3, "app.yaml has lost most of its objects"),
+            ("rm one.yaml; objects a b > app.yaml", 3, "app.yaml has lost its end"),
+            ("mv sub ../unmounted; mkdir sub", 1, "the folder of sub/deep/deep.yaml was replaced"),
+            (
+                "cp -r ../apply ../new; rm ../new/one.yaml; mv ../apply ../old; mv ../new ../apply",
+                1,
+                "was replaced",
+            ),
+            ("mv app.yaml app.yaml~", 4, "app.yaml is gone, but app.yaml~ is still there"),
+            ("mv sub/deep/deep.yaml sub/deep/.deep.yaml.swp", 1, "but .deep.yaml.swp is still there"),
+            ("rm *.yaml", 7, "3 of 4 files disappeared at once"),
+        ] {
+            let found = after(script);
+            assert!(
+                found.0 == missing && found.1.as_ref().is_some_and(|it| it.contains(doubt)),
+                "{script}: {found:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn an_object_that_an_older_version_recorded_waits() {
+        let root = tempfile::tempdir().unwrap();
+        let mut ledger = Ledger::default();
+        step(root.path(), &mut ledger, START);
+        ledger.sources = Sources::default();
+        let (_, doubt) = step(root.path(), &mut ledger, "rm one.yaml");
+        assert_eq!(doubt.as_deref(), Some("there is no record of the file that had Pod one"));
+    }
+}
