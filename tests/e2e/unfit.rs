@@ -7,7 +7,7 @@ use balsa_lab::process::expect_success;
 use balsa_lab::{Cluster, Host, binary};
 
 /// What is done to the host before the start (a shell line in a mount namespace of its own), and what is then said.
-const UNFIT: [(&str, &str); 12] = [
+const UNFIT: [(&str, &str); 13] = [
     (
         "mount --bind /dev/null \"$(command -v nft)\"",
         "the command nft is missing: install the package nftables",
@@ -38,6 +38,10 @@ const UNFIT: [(&str, &str); 12] = [
         "sysctl -w fs.inotify.max_user_instances=512",
     ),
     ("mount -t tmpfs none /var/lib && mkdir /var/lib/k0s", "warning: k0s has left /var/lib/k0s"),
+    (
+        "mkdir -p /var/lib/rancher/k3s",
+        "k3s-uninstall.sh, which deletes the cluster's state on this machine and the volumes in /var/lib/rancher/k3s/storage",
+    ),
     ("{ ip link show cni0 2>&1 || ip link add cni0 type bridge; }", "has left the interface cni0"),
     ("ip route replace 10.244.3.0/24 dev eth0", "the route to 10.244.3.0/24 lies in"),
     ("mount -t tmpfs none /usr/lib/cni", "the CNI plugin bridge is in neither /usr/lib/cni nor /opt/cni/bin"),

@@ -4,13 +4,13 @@ use std::path::Path;
 
 use super::{Findings, Settings, programs};
 
-/// A file, the installer that leaves it, and how that is undone.
-const FILES: [(&str, &str, &str); 5] = [
-    ("/etc/kubernetes/kubelet.conf", "kubeadm", "kubeadm reset"),
-    ("/etc/kubernetes/manifests/kube-apiserver.yaml", "kubeadm", "kubeadm reset"),
-    ("/var/lib/rancher/k3s", "k3s", "k3s-uninstall.sh"),
-    ("/var/lib/rancher/rke2", "RKE2", "rke2-uninstall.sh"),
-    ("/var/lib/k0s", "k0s", "k0s reset"),
+/// A file, the installer that leaves it, the command that undoes that, and where that command deletes volumes.
+const FILES: [(&str, &str, &str, &str); 5] = [
+    ("/etc/kubernetes/kubelet.conf", "kubeadm", "kubeadm reset", "/var/lib/kubelet"),
+    ("/etc/kubernetes/manifests/kube-apiserver.yaml", "kubeadm", "kubeadm reset", "/var/lib/kubelet"),
+    ("/var/lib/rancher/k3s", "k3s", "k3s-uninstall.sh", "/var/lib/rancher/k3s/storage"),
+    ("/var/lib/rancher/rke2", "RKE2", "rke2-uninstall.sh", "/var/lib/rancher/rke2 and /var/lib/kubelet"),
+    ("/var/lib/k0s", "k0s", "k0s reset", "/var/lib/k0s"),
 ];
 const LINKS: [&str; 5] = ["cni0", "flannel.1", "cilium_host", "vxlan.calico", "kube-ipvs0"];
 /// A line of `nft list chains`, its owner, and how it is undone. The first match counts: Balsa has a table kube-proxy too.
@@ -34,10 +34,15 @@ pub fn check(settings: &Settings, findings: &mut Findings) {
     }
     let listed = |program, arguments| programs::output(program, arguments).unwrap_or_default();
     let (chains, links) = (listed("nft", &["list", "chains"]), listed("ip", &["-brief", "link"]));
-    let files = FILES.into_iter().filter(|(file, ..)| Path::new(file).exists());
-    for (thing, owner, remedy) in files.chain(RULES.into_iter().find(|(line, ..)| chains.contains(line))) {
+    for (file, owner, command, volumes) in FILES.into_iter().filter(|(file, ..)| Path::new(file).exists()) {
+        findings.warning(format!(
+            "{owner} has left {file}: if that cluster is no longer needed, copy the data that you want to keep, and then run \
+             {command}, which deletes the cluster's state on this machine and the volumes in {volumes}"
+        ));
+    }
+    if let Some((rule, owner, remedy)) = RULES.into_iter().find(|(line, ..)| chains.contains(line)) {
         findings
-            .warning(format!("{owner} has left {thing}: if that cluster is no longer needed, run {remedy}"));
+            .warning(format!("{owner} has left {rule}: if that cluster is no longer needed, run {remedy}"));
     }
     for link in
         links.lines().filter_map(|line| line.split([' ', '@']).next()).filter(|link| LINKS.contains(link))
