@@ -180,6 +180,7 @@ fn wipe(layout: &Layout) -> Result<()> {
         layout.machine_file(),
         layout.report_file(),
         layout.applied_file(),
+        layout.prune_list_file(),
         crate::backup::receipt::Receipt::file(layout),
         crate::backup::unverified::Unverified::file(layout),
         layout.joining_file(),
