@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use balsa_base::flags::duration;
 use balsa_base::flags::kubernetes::LogFlags;
+use balsa_client::ObjectKey;
 use clap::value_parser;
+use http::uri::Authority;
 
 use crate::limits::LONGEST_TIMEOUT;
 
@@ -45,13 +47,25 @@ pub struct Args {
     #[arg(long, value_name = "COUNT", default_value_t = 4096, value_parser = value_parser!(u32).range(1..=1_000_000))]
     pub(crate) max_connections: u32,
 
-    /// How long to wait for a backend's response to begin. The timeouts of an HTTPRoute override this
+    /// How long to wait for a backend's response to begin. The timeouts of an Ingress or an HTTPRoute override this
     #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = timeout)]
     pub(crate) response_timeout: Duration,
 
     /// Close a connection or WebSocket after this long without traffic
     #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = timeout)]
     pub(crate) idle_timeout: Duration,
+
+    /// TLS Secret for the hosts of Ingresses that have no certificate [default: a self-signed certificate]
+    #[arg(long, value_name = "NAMESPACE/NAME", value_parser = secret)]
+    pub(crate) default_ssl_certificate: Option<ObjectKey>,
+
+    /// Hosts outside the cluster that the auth-url of any Ingress may call: HOST or HOST:PORT
+    #[arg(long, value_name = "HOSTS", value_delimiter = ',', value_parser = host)]
+    pub(crate) auth_url_hosts: Vec<Authority>,
+
+    /// DNS domain of the cluster, by which an auth-url is recognized as the name of a Service
+    #[arg(long, value_name = "DOMAIN", default_value = "cluster.local")]
+    pub(crate) cluster_domain: String,
 
     #[command(flatten)]
     pub log: LogFlags,
@@ -63,6 +77,19 @@ fn port_range(text: &str) -> Result<RangeInclusive<u16>, &'static str> {
         (Ok(first), Ok(last)) if first <= last => Ok(first..=last),
         _ => Err("give a port or a range, such as 9100 or 8000-8999"),
     }
+}
+
+fn secret(text: &str) -> Result<ObjectKey, &'static str> {
+    let parts = text.split_once('/').filter(|(namespace, name)| !namespace.is_empty() && !name.is_empty());
+    parts.map(|(namespace, name)| ObjectKey::new(namespace, name)).ok_or("give NAMESPACE/NAME")
+}
+
+fn host(text: &str) -> Result<Authority, &'static str> {
+    let is_plain = |it: &Authority| !text.contains(['@', '*']) && (it.port().is_some() || it.host() == text);
+    text.parse()
+        .ok()
+        .filter(is_plain)
+        .ok_or("give a host, such as login.example.com or login.example.com:9443")
 }
 
 fn timeout(text: &str) -> Result<Duration, String> {

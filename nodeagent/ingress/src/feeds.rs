@@ -9,15 +9,13 @@ use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::api::networking::v1::{Ingress, IngressClass};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 
-use crate::CONTROLLER;
 use crate::feed::{Feed, Source};
 use crate::gateway_api::{GROUP, Gateway, GatewayClass, GrpcRoute, HttpRoute, ReferenceGrant};
 use crate::plan::needs_users;
 use crate::report::type_of;
 use crate::users::UserSecret;
-use crate::world::{
-    BY_SERVICE, GatewayObjects, OWN_SLICE, Slice, TlsSecret, World, oldest_first, own_ingresses,
-};
+use crate::world::{BY_SERVICE, GatewayObjects, OWN_SLICE, Slice, TlsSecret, World, oldest_first};
+use crate::{Args, CONTROLLER, ingress_class};
 
 pub struct Feeds {
     ingress_classes: Feed<IngressClass>,
@@ -34,10 +32,11 @@ pub struct Feeds {
     slices: Feed<Slice>,
     secrets: Feed<TlsSecret>,
     users: Feed<UserSecret>,
+    has_default_certificate: bool,
 }
 
 impl Feeds {
-    pub fn new(source: &Source) -> Self {
+    pub fn new(source: &Source, args: &Args) -> Self {
         Self {
             ingress_classes: source.all(),
             ingresses: source.all(),
@@ -68,17 +67,20 @@ impl Feeds {
                 let scope = Scope { field_selector: "type=Opaque".to_owned(), ..Scope::default() };
                 Reflector::digesting(client, scope, UserSecret::of)
             }),
+            has_default_certificate: args.default_ssl_certificate.is_some(),
         }
     }
 
     /// `None` while a watch is incomplete: a plan would take missing objects for deleted ones.
     pub async fn world(&mut self) -> Option<World> {
-        let ingresses =
-            own_ingresses(&self.ingress_classes.read().await?.list(), self.ingresses.read().await?.list());
+        let ingress_classes = self.ingress_classes.read().await?.list();
+        let (ingresses, unclaimed_ingresses) =
+            ingress_class::sort(&ingress_classes, self.ingresses.read().await?.list());
         // CRDs that cannot be watched, such as those without v1, must not hold up Ingresses.
         let gateway_api = self.gateway_objects().await.unwrap_or_default();
         let is_serving = !ingresses.is_empty() || !gateway_api.gateways.is_empty();
         let has_tls = ingresses.iter().flat_map(|ingress| &ingress.spec).any(|spec| spec.tls.is_some())
+            || (self.has_default_certificate && !ingresses.is_empty())
             || gateway_api.gateways.iter().flat_map(|it| &it.spec.listeners).any(|it| it.protocol == "HTTPS");
         // The plan does not wait for this watch: the former table would go on serving a path without its new password.
         let users = self.users.read_if(ingresses.iter().any(|ingress| needs_users(ingress))).await;
@@ -87,7 +89,9 @@ impl Feeds {
             services: self.services.read_if(is_serving).await?,
             slices: self.slices.read_if(is_serving).await?,
             secrets: self.secrets.read_if(has_tls).await?,
+            ingress_classes,
             ingresses,
+            unclaimed_ingresses,
             gateway_api,
         })
     }

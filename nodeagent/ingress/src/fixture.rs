@@ -8,12 +8,12 @@ use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use serde_json::{Value, json};
 
-use crate::Args;
 use crate::plan::Input;
 use crate::roster::Roster;
 use crate::target_port::{self, TargetPorts};
 use crate::users::UserSecret;
-use crate::world::{BY_SERVICE, GatewayObjects, Slice, TlsSecret, World, own_ingresses};
+use crate::world::{BY_SERVICE, GatewayObjects, Slice, TlsSecret, World};
+use crate::{Args, ingress_class, self_signed};
 
 pub fn args(flags: &str) -> Args {
     let line = format!("ingress --kubeconfig=none --name=m1 --publish-address=10.0.0.1 {flags}");
@@ -39,8 +39,12 @@ pub fn objects(yaml: &str) -> Vec<Value> {
 pub fn input(objects: &[Value], digest: fn(EndpointSlice) -> Slice) -> Input {
     let namespaces =
         list::<Namespace>(objects).into_iter().map(|it| (ObjectKey::of(&*it).name, it)).collect();
+    let ingress_classes = list(objects);
+    let (ingresses, unclaimed_ingresses) = ingress_class::sort(&ingress_classes, list(objects));
     let world = World {
-        ingresses: own_ingresses(&list(objects), list(objects)),
+        ingress_classes,
+        ingresses,
+        unclaimed_ingresses,
         gateway_api: GatewayObjects {
             classes: list(objects),
             gateways: list(objects),
@@ -70,6 +74,10 @@ pub fn input(objects: &[Value], digest: fn(EndpointSlice) -> Slice) -> Input {
         roster: Roster::default(),
         http_port: 80,
         https_port: 443,
+        default_certificate: None,
+        self_signed: self_signed::certificate(),
+        cluster_domain: "cluster.local".to_owned(),
+        auth_url_hosts: Vec::new(),
         now: jiff::Timestamp::UNIX_EPOCH,
     }
 }

@@ -6,17 +6,25 @@
 //!                       └────── roster ◄── ports
 //! ```
 //! The proxy reads only the table, so it goes on serving while the apiserver is away.
+//!
+//! Items that are hidden from this documentation are for the `balsa` binary, and may change in any release.
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 mod access;
+mod affinity;
 mod args;
+mod auth_url;
+mod cors;
+mod endpoints;
 mod feed;
 mod feeds;
 #[cfg(test)]
 mod fixture;
 mod gateway_api;
 mod host;
+#[doc(hidden)]
+pub mod ingress_class;
 mod limits;
 mod password;
 mod path;
@@ -27,9 +35,11 @@ mod proxy;
 mod report;
 mod roster;
 mod run;
+mod self_signed;
 mod table;
 mod target_port;
 mod users;
+mod variables;
 mod world;
 
 pub use args::Args;

@@ -37,6 +37,8 @@ pub const HOST_BYTES: usize = 253;
 pub const LONGEST_TIMEOUT: Duration = Duration::from_hours(365 * 24);
 
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// nginx documents the same bound. Each number of seconds up to it can have its own pool of connections.
+pub const LONGEST_CONNECT_TIMEOUT: Duration = Duration::from_secs(75);
 /// Endpoints that one request tries to connect to. Their timeouts together stay below the default `--response-timeout`.
 pub const CONNECT_ATTEMPTS: usize = 10;
 /// Below the 5 s after which Node.js and Apache close a connection, so that a request seldom meets their close.
@@ -44,6 +46,23 @@ pub const POOL_IDLE: Duration = Duration::from_secs(4);
 pub const POOL_PER_ENDPOINT: usize = 64;
 /// Finds an HTTP/2 backend that vanished. gRPC servers refuse more frequent pings.
 pub const BACKEND_PING: Duration = Duration::from_secs(300);
+
+/// Protocols that one request can offer in `Upgrade`. Real clients offer one.
+pub const UPGRADE_PROTOCOLS: usize = 8;
+
+/// A URL in an annotation, and the variables in it. Each variable can be as long as the head of a request.
+pub const URL_BYTES: usize = 2 << 10;
+pub const URL_VARIABLES: usize = 12;
+/// A list of origins, methods or headers for CORS. It is searched or sent with each response.
+pub const LIST_BYTES: usize = 8 << 10;
+/// Each is compared with every header of a request.
+pub const AUTH_RESPONSE_HEADERS: usize = 32;
+/// Each lookup of an outside host takes a thread of the pool that password hashes and plans use too.
+pub const LOOKUPS_AT_ONCE: usize = 16;
+/// The name, the value or an attribute of an affinity cookie. The value is hashed once for each endpoint.
+pub const COOKIE_TEXT_BYTES: usize = 256;
+/// Affinity cookies of one name that are read from a request.
+pub const AFFINITY_COOKIES: usize = 8;
 
 /// The most that `htpasswd` takes. The work of SHA-2 hashes grows with the length.
 pub const PASSWORD_BYTES: usize = 255;

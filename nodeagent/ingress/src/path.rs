@@ -3,6 +3,9 @@
 
 use percent_encoding::percent_decode_str;
 
+/// The folder of ACME's HTTP challenges (RFC 8555 §8.3).
+pub const ACME: &str = "/.well-known/acme-challenge";
+
 /// Decodes needless escapes (RFC 3986 §6.2.2) and merges slashes. Refuses a path that some server would read as
 /// having a dot segment: clients resolve those before they ask.
 pub fn canonical(path: &str) -> Option<String> {
@@ -59,6 +62,12 @@ pub fn rest_after<'a>(prefix: &str, sent: &'a str) -> &'a str {
 /// Returns the rest of `path` if it begins with the whole segments of `prefix`.
 pub fn below<'a>(prefix: &str, path: &'a str) -> Option<&'a str> {
     path.strip_prefix(prefix.trim_end_matches('/')).filter(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
+/// Whether `sent` is the folder and one token. A token is base64url, so no server can read this as another path.
+pub fn is_acme_challenge(sent: &str) -> bool {
+    let token = sent.strip_prefix(ACME).and_then(|rest| rest.strip_prefix('/')).unwrap_or_default();
+    !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
 }
 
 #[cfg(test)]

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use balsa_client::{self as client, Client, ClientConfig, ConfigError, ObjectKey};
 use futures::future::BoxFuture;
 use k8s_openapi::api::networking::v1::Ingress;
+use rustls::sign::CertifiedKey;
 use serde_json::json;
 use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use crate::Args;
 use crate::feed::Source;
 use crate::feeds::Feeds;
 use crate::limits::{PAUSE, PORT_PROBE_INTERVAL};
@@ -22,6 +22,7 @@ use crate::report::{self, Report};
 use crate::roster::{self, Member, Roster};
 use crate::target_port::{self, TargetPorts};
 use crate::world::World;
+use crate::{Args, self_signed};
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -59,7 +60,8 @@ async fn run_controller(
     let (own, own_receiver) = watch::channel(None);
     let (reports, report_receiver) = watch::channel(Arc::default());
     let proxy = Arc::new(Proxy::new(&args));
-    let (feeds, ports) = (Feeds::new(&source), Ports::new(&args, proxy.clone()));
+    let feeds = Feeds::new(&source, &args);
+    let ports = Ports::new(&args, proxy.clone());
     let mut controller = Controller {
         args,
         feeds,
@@ -70,6 +72,7 @@ async fn run_controller(
         reports,
         served: BTreeMap::new(),
         target_ports: TargetPorts::new(),
+        self_signed: self_signed::certificate(),
     };
     // The receiver is gone only during shutdown.
     let _ = ready.send(());
@@ -93,6 +96,7 @@ struct Controller {
     ports: Ports,
     target_ports: TargetPorts,
     proxy: Arc<Proxy>,
+    self_signed: Arc<CertifiedKey>,
     roster: watch::Receiver<Roster>,
     own: watch::Sender<Option<Member>>,
     reports: watch::Sender<Arc<Report>>,
@@ -127,7 +131,18 @@ impl Controller {
         let is_free = |port| port != http_port && port != https_port && self.ports.is_free(port);
         target_port::assign(&mut self.target_ports, &world.gateway_api, is_free);
         let target_ports = self.target_ports.clone();
-        let input = Input { world, roster, target_ports, http_port, https_port, now: jiff::Timestamp::now() };
+        let input = Input {
+            world,
+            roster,
+            target_ports,
+            http_port,
+            https_port,
+            default_certificate: self.args.default_ssl_certificate.clone(),
+            self_signed: self.self_signed.clone(),
+            cluster_domain: self.args.cluster_domain.clone(),
+            auth_url_hosts: self.args.auth_url_hosts.clone(),
+            now: jiff::Timestamp::now(),
+        };
         // The hook has logged a panic, and the former table goes on serving.
         let Ok(plan) = balsa_base::task::spawn_blocking(move || plan(&input)).await else { return };
         let wanted = plan.table.keys().copied().collect();

@@ -4,17 +4,21 @@
 use std::cell::LazyCell;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use http::request::Parts;
-use http::{HeaderName, HeaderValue, StatusCode};
+use http::{HeaderName, HeaderValue, Method, StatusCode};
 use rustls::sign::CertifiedKey;
 
 use crate::access::Access;
+use crate::affinity::Affinity;
+use crate::auth_url::AuthRoute;
+use crate::cors::Cors;
+use crate::endpoints::Endpoints;
 use crate::gateway_api::{Redirect, Rewrite};
 use crate::pattern::{Pattern, Template};
+use crate::variables::Url;
 use crate::{host, path};
 
 pub type Table = BTreeMap<u16, Port>;
@@ -62,6 +66,8 @@ pub struct Match {
     pub loose: String,
     /// The access rule applies to all that begins with `loose`, also within a segment.
     pub is_open_ended: bool,
+    /// Only a GET or HEAD of an ACME challenge matches, in its plain spelling and without a query.
+    pub is_acme_challenge: bool,
     pub method: Option<String>,
     /// The last segment of the path, for a gRPC method of any service.
     pub grpc_method: Option<String>,
@@ -84,6 +90,30 @@ pub struct Rule {
     pub body_bytes: Option<u64>,
     /// Covers the whole exchange.
     pub timeout: Option<Duration>,
+    pub timeouts: Timeouts,
+    pub fixed_redirect: Option<FixedRedirect>,
+    pub cors: Option<Arc<Cors>>,
+    pub affinity: Option<Affinity>,
+    /// Without this, only WebSocket passes.
+    pub passes_any_upgrade: bool,
+    /// `None` for a rule of the Gateway API.
+    pub ingress_namespace: Option<String>,
+}
+
+/// The longest silences of a backend.
+#[derive(Clone, Copy, Default)]
+pub struct Timeouts {
+    /// Before and within its response, and in a tunnel.
+    pub read: Option<Duration>,
+    /// While it takes the body of a request.
+    pub send: Option<Duration>,
+}
+
+/// Unlike a [`Redirect`], it keeps only the parts of the request that its variables name.
+#[derive(Clone)]
+pub struct FixedRedirect {
+    pub status: StatusCode,
+    pub location: Url,
 }
 
 pub struct Backend {
@@ -91,11 +121,6 @@ pub struct Backend {
     /// The error is the answer for a reference that could not be resolved.
     pub endpoints: Result<Endpoints, StatusCode>,
     pub edits: Edits,
-}
-
-pub struct Endpoints {
-    pub ready: Vec<SocketAddr>,
-    pub is_h2c: bool,
 }
 
 #[derive(Default)]
@@ -145,6 +170,24 @@ impl Port {
     }
 }
 
+impl Ingresses {
+    /// The rule that answers an `auth-url`. It must be of the same namespace, or any tenant could claim the path and let
+    /// all requests pass. Wider hosts and default backends do not count, since they get the URL only by accident.
+    pub fn auth_rule(&self, wanted: &AuthRoute, request_host: &str) -> Option<&Arc<Rule>> {
+        let routes = match &wanted.host {
+            Some(host) => self.routes.get(host)?,
+            None => host::patterns(request_host).iter().find_map(|pattern| self.routes.get(pattern))?,
+        };
+        let Route { when, rule } = routes.iter().find(|route| route.when.has_path(&wanted.path))?;
+        let is_meant =
+            when.pattern.is_none() && !when.path.is_empty() && (wanted.accepts_root || when.path != "/");
+        let is_plain =
+            rule.access.is_none() && rule.rewrite_target.is_none() && rule.fixed_redirect.is_none();
+        let is_own = rule.ingress_namespace.as_ref() == Some(&wanted.namespace);
+        (is_meant && is_plain && is_own && !when.is_acme_challenge).then_some(rule)
+    }
+}
+
 impl Match {
     /// Matches a path alone. `None` if no request can have the path.
     pub fn of_path(path: &str, path_type: &str) -> Option<Self> {
@@ -188,9 +231,16 @@ impl Match {
                 .grpc_method
                 .as_deref()
                 .is_none_or(|method| request.uri.path().rsplit('/').next() == Some(method))
+            && (!self.is_acme_challenge || is_acme_challenge(request))
             && self.headers.iter().all(has_header)
             && self.query.iter().all(has_parameter)
     }
+}
+
+fn is_acme_challenge(request: &Parts) -> bool {
+    matches!(request.method, Method::GET | Method::HEAD)
+        && request.uri.query().is_none()
+        && path::is_acme_challenge(request.uri.path())
 }
 
 /// The access rules that a request must pass: that of its route, and that of each route which a backend could take the path

@@ -1,4 +1,4 @@
-//! Holds the objects that a plan reads, and selects those that belong to this controller.
+//! Holds the objects that a plan reads.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -15,7 +15,6 @@ use rustls::sign::CertifiedKey;
 
 use crate::gateway_api::{Gateway, GatewayClass, GrpcRoute, HttpRoute, ReferenceGrant};
 use crate::users::UserSecret;
-use crate::{CONTROLLER, IS_DEFAULT_CLASS};
 
 /// The index of slices by `namespace/name` of their Service.
 pub const BY_SERVICE: &str = "service";
@@ -26,7 +25,11 @@ pub const OWN_SLICE: (&str, &str) = ("endpointslice.kubernetes.io/managed-by", "
 
 /// Lists have the oldest object first, since it wins a conflict.
 pub struct World {
+    /// Of all controllers, in any order.
+    pub ingress_classes: Vec<Arc<IngressClass>>,
     pub ingresses: Vec<Arc<Ingress>>,
+    /// The Ingresses that no controller serves, in any order.
+    pub unclaimed_ingresses: Vec<Arc<Ingress>>,
     pub gateway_api: GatewayObjects,
     pub services: Store<Service>,
     pub slices: Store<Slice>,
@@ -71,22 +74,6 @@ pub fn oldest_first<K: Resource>(mut objects: Vec<Arc<K>>) -> Vec<Arc<K>> {
 
 pub fn annotation<'a>(object: &'a impl Resource, name: &str) -> Option<&'a str> {
     object.metadata().annotations.as_ref()?.get(name).map(String::as_str)
-}
-
-/// An Ingress without a class is ours only if no other controller's class is a default too.
-pub fn own_ingresses(classes: &[Arc<IngressClass>], mut ingresses: Vec<Arc<Ingress>>) -> Vec<Arc<Ingress>> {
-    let (own, foreign): (Vec<&IngressClass>, Vec<_>) = classes.iter().map(Arc::as_ref).partition(|class| {
-        class.spec.as_ref().is_some_and(|spec| spec.controller.as_deref() == Some(CONTROLLER))
-    });
-    let is_default = |class: &&IngressClass| annotation(*class, IS_DEFAULT_CLASS) == Some("true");
-    ingresses.retain(|ingress| {
-        let field = ingress.spec.as_ref().and_then(|spec| spec.ingress_class_name.as_deref());
-        match annotation(&**ingress, "kubernetes.io/ingress.class").or(field) {
-            Some(name) => own.iter().any(|class| class.metadata.name.as_deref() == Some(name)),
-            None => own.iter().any(is_default) && !foreign.iter().any(is_default),
-        }
-    });
-    oldest_first(ingresses)
 }
 
 impl GatewayObjects {

@@ -251,6 +251,7 @@ impl<'a> Line<'a> {
         self.flag("kubeconfig", layout.component_kubeconfig(INGRESS).display());
         self.flag("name", &state.identity.name);
         self.flag("publish-address", state.place.addresses());
+        self.flag("cluster-domain", &state.cluster.domain);
         // `--ingress-arg` adds to these, and cannot replace them.
         self.words.push(format!("--reserved-ports={}", super::preflight::own_ports(self.settings).join(",")));
     }

@@ -1,18 +1,31 @@
 //! Reads the annotations of an Ingress: Balsa's own, and those of ingress-nginx that Balsa implements.
 //!
-//! An Ingress without a class may have been written for another controller. If an annotation is malformed, or restricts
-//! access in a way that Balsa does not implement, the Ingress's paths answer 503.
+//! An Ingress may have been written for another controller. If an annotation can restrict access, and is malformed or not
+//! implemented, the Ingress's paths answer 503. Other faults are only reported, since ingress-nginx serves despite them.
+
+mod affinity;
+mod auth_url;
+mod backend;
+mod cors;
+mod redirect;
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::sync::Arc;
 
 use balsa_client::ObjectKey;
 use http::{HeaderValue, StatusCode};
 use k8s_openapi::api::networking::v1::Ingress;
 
+pub use self::affinity::cookie_attribute;
+use self::backend::BackendOptions;
+use self::redirect::Redirects;
 use super::foreign::{self, Effect, NGINX};
-use super::{Fault, fault};
+use super::{Fault, Input, fault};
 use crate::access::{Access, Basic, Checks, Ranges};
+use crate::affinity::Affinity;
+use crate::cors::Cors;
+use crate::ingress_class::{self, Claim};
 use crate::pattern::Template;
 use crate::world::{World, annotation};
 
@@ -25,11 +38,15 @@ pub struct Annotations {
     pub rewrite_target: Option<Template>,
     pub uses_regex: bool,
     pub body_bytes: Option<u64>,
+    pub backend: BackendOptions,
+    pub redirects: Redirects,
+    pub cors: Option<Arc<Cors>>,
+    pub affinity: Option<Affinity>,
     pub faults: Vec<Fault>,
 }
 
 /// When requests without TLS are redirected.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Default, PartialEq)]
 pub enum Https {
     #[default]
     Never,
@@ -42,22 +59,35 @@ struct Reader<'a> {
     unread: BTreeMap<&'a str, &'a str>,
     /// The reasons why the Ingress is not served.
     refusals: Vec<String>,
+    /// The faults of annotations without which it is served.
+    malformed: Vec<String>,
 }
 
 impl Annotations {
-    pub fn of(world: &World, ingress: &Ingress) -> Self {
+    pub fn of(input: &Input, ingress: &Ingress) -> Self {
         let all = ingress.metadata.annotations.iter().flatten();
         let unread = all.map(|(name, value)| (name.as_str(), value.trim())).collect();
-        let mut reader = Reader { unread, refusals: Vec::new() };
+        let mut reader = Reader { unread, refusals: Vec::new(), malformed: Vec::new() };
+        let is_for_nginx =
+            ingress_class::claim(&input.world.ingress_classes, ingress) == Claim::StandIn("nginx");
         let rewrite_target = reader.nginx("rewrite-target", Template::parse);
         let mut read = Self {
-            access: reader.checks(world, ingress).map(|checks| Arc::new(Access::Checked(checks))),
-            https: reader.https(),
+            access: reader.checks(input, ingress).into_access().map(Arc::new),
+            https: reader.https(if is_for_nginx { Https::IfHostHasTls } else { Https::Never }),
             uses_regex: reader.nginx("use-regex", boolean) == Some(true) || rewrite_target.is_some(),
             rewrite_target,
             body_bytes: reader.nginx("proxy-body-size", size).filter(|bytes| *bytes > 0),
+            backend: backend::read(&mut reader),
+            redirects: redirect::read(&mut reader),
+            cors: cors::read(&mut reader).map(Arc::new),
+            affinity: affinity::read(&mut reader, ingress),
             faults: Vec::new(),
         };
+        if !reader.malformed.is_empty() {
+            let message =
+                format!("malformed annotations have no effect: {:.900}", reader.malformed.join("; "));
+            read.faults.push(fault("UnsupportedValue", message));
+        }
         let mut ignored = Vec::new();
         for (name, value) in reader.unread {
             match foreign::effect(name, value) {
@@ -95,31 +125,50 @@ pub fn not_served() -> Arc<Access> {
 }
 
 impl<'a> Reader<'a> {
-    fn take<T>(&mut self, name: &str, parse: impl FnOnce(&'a str) -> Result<T, String>) -> Option<T> {
+    fn take<T, E: Display>(&mut self, name: &str, parse: impl FnOnce(&'a str) -> Result<T, E>) -> Option<T> {
         parse(self.unread.remove(name)?).map_err(|why| self.refusals.push(format!("{name}: {why}"))).ok()
     }
 
-    fn nginx<T>(&mut self, name: &str, parse: impl FnOnce(&'a str) -> Result<T, String>) -> Option<T> {
+    /// The Ingress is not served if the value is malformed.
+    fn nginx<T, E: Display>(&mut self, name: &str, parse: impl FnOnce(&'a str) -> Result<T, E>) -> Option<T> {
         self.take(&format!("{NGINX}/{name}"), parse)
     }
 
-    fn https(&mut self) -> Https {
-        let forced = [self.take(SSL_REDIRECT, boolean), self.nginx("force-ssl-redirect", boolean)];
-        match (forced.contains(&Some(true)), self.nginx("ssl-redirect", boolean)) {
-            (true, _) => Https::Always,
-            (false, Some(true)) => Https::IfHostHasTls,
-            (false, _) => Https::Never,
+    /// A malformed value is reported, and counts as absent.
+    fn optional<T, E: Display>(
+        &mut self,
+        name: &str,
+        parse: impl FnOnce(&'a str) -> Result<T, E>,
+    ) -> Option<T> {
+        let name = format!("{NGINX}/{name}");
+        parse(self.unread.remove(name.as_str())?)
+            .map_err(|why| self.malformed.push(format!("{name}: {why}")))
+            .ok()
+    }
+
+    fn peek(&self, name: &str) -> Option<&'a str> {
+        self.unread.get(format!("{NGINX}/{name}").as_str()).copied()
+    }
+
+    fn https(&mut self, default: Https) -> Https {
+        let own = self.take(SSL_REDIRECT, boolean);
+        let is_forced = [own, self.nginx("force-ssl-redirect", boolean)].contains(&Some(true));
+        match self.nginx("ssl-redirect", boolean).or(own) {
+            _ if is_forced => Https::Always,
+            Some(true) => Https::IfHostHasTls,
+            Some(false) => Https::Never,
+            None => default,
         }
     }
 
-    fn checks(&mut self, world: &World, ingress: &Ingress) -> Option<Checks> {
-        let checks = Checks {
+    fn checks(&mut self, input: &Input, ingress: &Ingress) -> Checks {
+        Checks {
             allowed: self.ranges("allowlist-source-range", "whitelist-source-range"),
             denied: self.ranges("denylist-source-range", "blacklist-source-range"),
-            basic: self.basic(world, ingress),
+            basic: self.basic(&input.world, ingress),
+            auth_url: auth_url::read(self, input, ingress),
             satisfy_any: self.nginx("satisfy", one_of(&["all", "any"])) == Some("any"),
-        };
-        (checks.allowed.is_some() || checks.denied.is_some() || checks.basic.is_some()).then_some(checks)
+        }
     }
 
     /// The newer name wins, as in ingress-nginx.
@@ -129,8 +178,7 @@ impl<'a> Reader<'a> {
     }
 
     fn basic(&mut self, world: &World, ingress: &Ingress) -> Option<Basic> {
-        let has = |name: &str| self.unread.contains_key(format!("{NGINX}/{name}").as_str());
-        if has("auth-type") != has("auth-secret") {
+        if self.peek("auth-type").is_some() != self.peek("auth-secret").is_some() {
             self.refusals.push(format!("{NGINX}/auth-type and auth-secret need each other"));
         }
         self.nginx("auth-type", one_of(&["basic"]));
@@ -164,6 +212,10 @@ fn one_of(words: &'static [&'static str]) -> impl FnOnce(&str) -> Result<&'stati
     move |text| {
         words.iter().copied().find(|word| *word == text).ok_or_else(|| format!("give {}", words.join(" or ")))
     }
+}
+
+fn items(list: &str) -> impl Iterator<Item = &str> {
+    list.split(',').map(str::trim).filter(|item| !item.is_empty())
 }
 
 fn challenge(realm: &str) -> Result<HeaderValue, String> {

@@ -24,7 +24,7 @@ const LIKELY: &str = "auth white-list allow-list black-list block- deny allowed 
     konghq.com/headers konghq.com/snis konghq.com/override skipper-routes backend-config responder";
 /// These have one of the words above, but restrict nothing or only modify another annotation.
 const HARMLESS: &str = "enable-global-auth limit-whitelist limit-allowlist ignored-cidrs redirect-code auth-realm cors \
-    auth-tls-verify-depth auth-tls-error-page auth-tls-pass-certificate-to-upstream";
+    auth-tls-verify-depth auth-tls-error-page auth-tls-pass-certificate-to-upstream auth-cache- auth-keepalive";
 /// ingress-nginx applies these to all paths of a host, whichever Ingress has them.
 const OF_HOST: [&str; 3] = ["server-snippet", "auth-tls-secret", "ssl-passthrough"];
 /// The value true of these switches keeps plain HTTP from the backend.
@@ -64,6 +64,10 @@ pub fn effect(name: &str, value: &str) -> Effect {
         "router.entrypoints" if !is_only(&["web", "websecure", "http", "https"]) => Effect::Restricts,
         "scheme" if value == "internet-facing" => Effect::Ignored,
         _ if TLS_ONLY.split(' ').any(|word| last.ends_with(word)) && !is_off => Effect::RequiresTls,
+        // Any of a router's TLS settings makes Traefik serve it only with TLS.
+        _ if last == "router.tls.certresolver" || last.starts_with("router.tls.domains") => {
+            Effect::RequiresTls
+        }
         _ if is_off || has(HARMLESS) => Effect::Ignored,
         _ if prefix == NGINX && OF_HOST.contains(&last) => Effect::RestrictsHost,
         _ if has(CERTAIN) || has(LIKELY) => Effect::Restricts,
@@ -96,8 +100,9 @@ mod tests {
 
     #[test]
     fn annotations_are_classified() {
-        let restricting = "NGINX/auth-url=x NGINX/configuration-snippet=x NGINX/enable-modsecurity=true
-            NGINX/whitelist-source-ranges=x NGINX/permanent-redirect=x ingress.kubernetes.io/whitelist-source-range=x
+        let restricting = "NGINX/auth-signin=x NGINX/auth-proxy-set-headers=x NGINX/stream-snippet=x NGINX/auth-tls-match-cn=x
+            traefik.ingress.kubernetes.io/router.pathmatcher=Path NGINX/configuration-snippet=x NGINX/enable-modsecurity=true
+            NGINX/whitelist-source-ranges=x ingress.kubernetes.io/whitelist-source-range=x
             traefik.ingress.kubernetes.io/router.middlewares=x traefik.ingress.kubernetes.io/router.tls.options=x
             traefik.ingress.kubernetes.io/router.entrypoints=vpn haproxy.org/allow-list=x haproxy.org/deny-list=x
             haproxy-ingress.github.io/oauth=x haproxy.router.openshift.io/ip_whitelist=x konghq.com/plugins=x
@@ -106,9 +111,9 @@ mod tests {
             ingress.pomerium.io/policy=x example.com/ip-allowlist=x traefik.frontend.auth.basic=x";
         let tls_only = "kubernetes.io/ingress.allow-http=false traefik.ingress.kubernetes.io/router.tls=true
             traefik.ingress.kubernetes.io/router.entrypoints=websecure konghq.com/protocols=https
-            haproxy.org/ssl-redirect=true";
-        let ignored = "NGINX/proxy-read-timeout=9 NGINX/enable-modsecurity=false NGINX/cors-allow-origin=x
-            NGINX/limit-rps=9 NGINX/limit-whitelist=x NGINX/affinity=cookie NGINX/backend-protocol=HTTP
+            haproxy.org/ssl-redirect=true traefik.ingress.kubernetes.io/router.tls.certresolver=x";
+        let ignored = "NGINX/proxy-buffering=on NGINX/enable-modsecurity=false NGINX/cors-allow-origin=x
+            NGINX/limit-rps=9 NGINX/limit-whitelist=x NGINX/auth-cache-key=x NGINX/auth-keepalive=9
             traefik.ingress.kubernetes.io/router.entrypoints=web,websecure konghq.com/strip-path=true";
         let unrelated = "cert-manager.io/cluster-issuer=x kubernetes.io/ingress.class=x example.com/author=x
             acme.cert-manager.io/http01-ingress-class=x kubectl.kubernetes.io/last-applied-configuration=x";

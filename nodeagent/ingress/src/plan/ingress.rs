@@ -8,31 +8,50 @@ use http::StatusCode;
 use k8s_openapi::api::networking::v1::{HTTPIngressPath, Ingress, IngressBackend, IngressSpec};
 use serde_json::{Value, json};
 
-use super::annotations::{Annotations, Https, not_served};
+use super::annotations::{Annotations, Https, cookie_attribute, not_served};
+use super::needs::Needs;
 use super::{Fault, Input, Plan, fault, foreign, reference};
 use crate::access::Access;
+use crate::affinity::Affinity;
+use crate::auth_url::AuthServer;
+use crate::endpoints::Endpoints;
+use crate::gateway_api::Redirect;
+use crate::ingress_class::{self, Claim};
 use crate::limits::PATTERNS_PER_HOST;
 use crate::pattern::{self, Pattern};
 use crate::report::Report;
 use crate::table::{self, Backend, Edits, Ingresses, Match, Route, Rule};
 use crate::{host, path};
 
-pub fn plan(input: &Input, plan: &mut Plan) {
-    let (mut merged, hosts) = (Ingresses::default(), Hosts::of(&input.world.ingresses));
+pub fn plan<'a>(input: &'a Input, plan: &mut Plan) -> Vec<Needs<'a>> {
+    let mut merged = Ingresses::default();
+    let hosts = Hosts::of(&input.world.ingresses);
+    let mut needs = Vec::new();
     for ingress in &input.world.ingresses {
         let Some(spec) = &ingress.spec else { continue };
-        let annotations = Annotations::of(&input.world, ingress);
+        let annotations = Annotations::of(input, ingress);
         annotations.faults.iter().for_each(|fault| plan.report.warn(&**ingress, fault.clone()));
-        let (hosts, report) = (&hosts, &mut plan.report);
-        let mut merge = Merge { input, ingress, spec, annotations, hosts, merged: &mut merged, report };
+        needs.push(needs_of(ingress, spec, &annotations));
+        // ingress-nginx and Traefik serve every Ingress on both ports.
+        let has_https = spec.tls.as_ref().is_some_and(|tls| !tls.is_empty())
+            || annotations.https == Https::Always
+            || matches!(ingress_class::claim(&input.world.ingress_classes, ingress), Claim::StandIn(_));
+        let mut merge = Merge {
+            input,
+            ingress,
+            spec,
+            annotations,
+            hosts: &hosts,
+            merged: &mut merged,
+            report: &mut plan.report,
+        };
         if foreign::is_canary(ingress) {
             merge.warn(fault("NotServed", "canaries get no traffic: use the weights of an HTTPRoute"));
         } else {
             merge.rules();
         }
         merge.certificates();
-        let ports =
-            [input.http_port].into_iter().chain(spec.tls.iter().flatten().next().map(|_| input.https_port));
+        let ports = [input.http_port].into_iter().chain(has_https.then_some(input.https_port));
         for port in ports.clone() {
             plan.table.entry(port).or_default().is_tls = port == input.https_port;
             if let Some(failure) = input.roster.failure(port) {
@@ -47,13 +66,42 @@ pub fn plan(input: &Input, plan: &mut Plan) {
             json!({ "loadBalancer": { "ingress": addresses } }),
         );
     }
+    let default =
+        input.default_certificate.as_ref().and_then(|key| reference::certificate(&input.world, key).ok());
+    merged.certificates.entry(String::new()).or_insert(default.unwrap_or_else(|| input.self_signed.clone()));
     let merged = Arc::new(merged);
     plan.table.values_mut().for_each(|port| port.ingresses = merged.clone());
+    needs
+}
+
+fn needs_of<'a>(ingress: &'a Ingress, spec: &'a IngressSpec, annotations: &Annotations) -> Needs<'a> {
+    let mut hosts: Vec<&str> =
+        spec.rules.iter().flatten().map(|rule| rule.host.as_deref().unwrap_or_default()).collect();
+    if hosts.is_empty() {
+        hosts.push("");
+    }
+    let mut tls_hosts = Vec::new();
+    for tls in spec.tls.iter().flatten() {
+        match tls.hosts.as_ref().filter(|names| !names.is_empty()) {
+            Some(names) => tls_hosts.extend(names.iter().map(String::as_str)),
+            None => tls_hosts.extend(&hosts),
+        }
+    }
+    if annotations.https == Https::Always {
+        tls_hosts.extend(&hosts);
+    }
+    let auth_route = match annotations.access.as_deref().and_then(Access::auth_url).map(|auth| &auth.server) {
+        Some(AuthServer::Route(route)) => Some(route.clone()),
+        Some(AuthServer::Service { .. } | AuthServer::Remote(_)) | None => None,
+    };
+    Needs { ingress, hosts, tls_hosts, auth_route }
 }
 
 /// The facts about a host that any of its Ingresses can set.
 #[derive(Default)]
 struct Hosts {
+    /// The hosts of all rules.
+    with_rules: BTreeSet<String>,
     /// Host patterns.
     with_tls: BTreeSet<String>,
     /// By namespace and host, the name of an Ingress whose annotations restrict the whole host. Other namespaces are
@@ -69,6 +117,7 @@ impl Hosts {
             for tls in spec.tls.iter().flatten() {
                 hosts.with_tls.extend(tls.hosts.iter().flatten().map(|name| host::of_ingress(name)));
             }
+            hosts.with_rules.extend(spec.rules.iter().flatten().filter_map(|rule| rule.host.clone()));
             if foreign::restricts_host(ingress) {
                 let names = spec.rules.iter().flatten().map(|rule| rule.host.clone().unwrap_or_default());
                 hosts.not_served.extend(names.map(|name| ((key.namespace.clone(), name), key.name.clone())));
@@ -95,6 +144,8 @@ impl Merge<'_> {
             let host = rule.host.as_deref().unwrap_or_default();
             let default = self.default_route(host);
             self.merged.routes.entry(host::of_ingress(host)).or_default().extend(default);
+            self.app_root(host);
+            self.www_twin(host);
             for path in rule.http.iter().flat_map(|http| &http.paths) {
                 self.path(host, path);
             }
@@ -107,6 +158,44 @@ impl Merge<'_> {
         }
     }
 
+    /// An Ingress may have several rules for one host, so a redirect that exists already is no conflict.
+    fn app_root(&mut self, host: &str) {
+        let Some(redirect) = self.annotations.redirects.app_root.clone().filter(|_| self.is_served(host))
+        else {
+            return;
+        };
+        let routes = self.merged.routes.entry(host::of_ingress(host)).or_default();
+        match routes.iter().find(|route| route.when.is_exact && route.when.path == "/") {
+            None => {
+                let when = Match { path: "/".to_owned(), is_exact: true, ..Match::default() };
+                let rule = Arc::new(Rule { fixed_redirect: Some(redirect), ..Rule::default() });
+                table::insert(routes, Route { when, rule });
+            }
+            Some(older) if older.rule.fixed_redirect.is_some() => {}
+            Some(_) => {
+                let message = format!("app-root has no effect, since an older rule serves {host}/");
+                self.warn(fault("Conflict", message));
+            }
+        }
+    }
+
+    fn www_twin(&mut self, host: &str) {
+        let is_one_host = !host.is_empty() && !host.starts_with('*');
+        if !(self.annotations.redirects.has_www_twins && is_one_host && self.is_served(host)) {
+            return;
+        }
+        let twin = host.strip_prefix("www.").map_or_else(|| format!("www.{host}"), str::to_owned);
+        if self.hosts.with_rules.contains(&twin) {
+            let message =
+                format!("from-to-www-redirect has no effect while an Ingress has a rule for {twin}");
+            return self.warn(fault("Conflict", message));
+        }
+        let status_code = Some(StatusCode::PERMANENT_REDIRECT.as_u16());
+        let redirect = Redirect { hostname: Some(host.to_owned()), status_code, ..Redirect::default() };
+        let rule = Arc::new(Rule { redirect: Some(redirect), ..Rule::default() });
+        self.merged.routes.entry(twin).or_insert(vec![Route { when: Match::default(), rule }]);
+    }
+
     fn default_route(&mut self, host: &str) -> Option<Route> {
         let rule = self.rule(host, self.spec.default_backend.as_ref()?);
         Some(Route { when: Match::default(), rule: Arc::new(rule) })
@@ -116,7 +205,14 @@ impl Merge<'_> {
         let path = given.path.as_deref().filter(|path| !path.is_empty()).unwrap_or("/");
         let when = self.matcher(host, path, &given.path_type);
         let rewrite_target = self.annotations.rewrite_target.clone().filter(|target| target.as_str() != path);
-        let rule = Arc::new(Rule { rewrite_target, ..self.rule(host, &given.backend) });
+        let mut rule = Rule { rewrite_target, ..self.rule(host, &given.backend) };
+        if let Some(Affinity { path: cookie_path @ None, .. }) = &mut rule.affinity
+            && when.pattern.is_none()
+        {
+            *cookie_path = cookie_attribute(&when.path).ok().map(str::to_owned);
+        }
+        let challenge =
+            path::below(path::ACME, path).map(|_| self.challenge_route(host, &when, &given.backend));
         let routes = self.merged.routes.entry(host::of_ingress(host)).or_default();
         let is_same = |Route { when: older, .. }: &Route| {
             (&older.path, older.is_exact, older.pattern.is_some())
@@ -126,7 +222,18 @@ impl Merge<'_> {
             return self
                 .warn(fault("Conflict", format!("an older rule serves {host}{path}: remove one of them")));
         }
-        table::insert(routes, Route { when, rule });
+        for route in challenge.into_iter().chain([Route { when, rule: Arc::new(rule) }]) {
+            table::insert(routes, route);
+        }
+    }
+
+    /// A certificate authority has no password, and the certificate for HTTPS does not exist yet. Other requests for
+    /// the path take the ordinary route, which follows this one.
+    fn challenge_route(&mut self, host: &str, when: &Match, backend: &IngressBackend) -> Route {
+        let Rule { access, backends, .. } = self.rule(host, backend);
+        let access = access.and_then(|access| access.without_login()).map(Arc::new);
+        let rule = Arc::new(Rule { access, backends, ..Rule::default() });
+        Route { when: Match { is_acme_challenge: true, ..when.clone() }, rule }
     }
 
     /// A path that cannot be matched as it was meant still gets a route, so that its access rule covers all it could mean.
@@ -171,10 +278,20 @@ impl Merge<'_> {
                 &self.input.world,
                 &self.key(&service.name),
                 &service.port.clone().unwrap_or_default(),
+                self.annotations.backend.protocol,
             ),
             None => Err(fault("InvalidKind", "resource backends are not supported: name a Service")),
         };
-        let endpoints = endpoints.map_err(|fault| self.warn(fault)).or(Err(StatusCode::SERVICE_UNAVAILABLE));
+        let connect_timeout = self.annotations.backend.connect_timeout;
+        let endpoints = endpoints
+            .map(|it| Endpoints { connect_timeout: connect_timeout.unwrap_or(it.connect_timeout), ..it });
+        let is_served = self.is_served(host);
+        let fixed_redirect = self.annotations.redirects.all_paths.clone().filter(|_| is_served);
+        // The Service of a redirect is often only a placeholder.
+        if let (Err(fault), None) = (&endpoints, &fixed_redirect) {
+            self.warn(fault.clone());
+        }
+        let endpoints = endpoints.or(Err(StatusCode::SERVICE_UNAVAILABLE));
         let backends = vec![Backend { weight: 1, endpoints, edits: Edits::default() }];
         let redirects = match self.annotations.https {
             Https::Never => false,
@@ -186,8 +303,18 @@ impl Merge<'_> {
             backends,
             https_port: redirects.then_some(self.input.https_port),
             body_bytes: self.annotations.body_bytes,
+            timeouts: self.annotations.backend.timeouts,
+            fixed_redirect,
+            cors: self.annotations.cors.clone().filter(|_| is_served),
+            affinity: self.annotations.affinity.clone(),
+            passes_any_upgrade: true,
+            ingress_namespace: self.ingress.metadata.namespace.clone(),
             ..Rule::default()
         }
+    }
+
+    fn is_served(&mut self, host: &str) -> bool {
+        !matches!(self.access(host).as_deref(), Some(Access::NotServed(_)))
     }
 
     fn has_tls(&self, host: &str) -> bool {

@@ -7,6 +7,7 @@ mod foreign;
 mod gateway;
 mod ingress;
 mod listener;
+mod needs;
 #[cfg(test)]
 mod plan_test;
 mod reference;
@@ -15,8 +16,14 @@ mod rule;
 mod service;
 #[cfg(test)]
 mod service_test;
+mod unclaimed;
 
+use std::sync::Arc;
+
+use balsa_client::ObjectKey;
+use http::uri::Authority;
 use jiff::Timestamp;
+use rustls::sign::CertifiedKey;
 
 pub use self::annotations::needs_users;
 use crate::report::{Fault, Report};
@@ -31,6 +38,11 @@ pub struct Input {
     pub target_ports: TargetPorts,
     pub http_port: u16,
     pub https_port: u16,
+    /// The Secret for hosts without a certificate. They get `self_signed` if it is not given, or unusable.
+    pub default_certificate: Option<ObjectKey>,
+    pub self_signed: Arc<CertifiedKey>,
+    pub cluster_domain: String,
+    pub auth_url_hosts: Vec<Authority>,
     pub now: Timestamp,
 }
 
@@ -46,7 +58,9 @@ fn fault(reason: &'static str, message: impl Into<String>) -> Fault {
 
 pub fn plan(input: &Input) -> Plan {
     let mut plan = Plan::default();
-    ingress::plan(input, &mut plan);
+    let needs = ingress::plan(input, &mut plan);
     gateway::plan(input, &mut plan);
+    needs.iter().for_each(|needs| needs.check(input, &mut plan));
+    unclaimed::plan(&input.world, &mut plan.report);
     plan
 }

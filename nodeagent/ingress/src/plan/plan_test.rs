@@ -103,7 +103,7 @@ Ingress a/first:
         - {path: /x/y, pathType: Exact, backend: {service: {name: web, port: {number: 2}}}}
     - {host: '*.test', http: {paths: [{path: /, backend: {service: {name: web, port: {number: 3}}}}]}}
 Ingress b/second:
-  metadata: {annotations: {kubernetes.io/ingress.class: balsa, nginx.ingress.kubernetes.io/affinity: cookie}}
+  metadata: {annotations: {kubernetes.io/ingress.class: balsa, nginx.ingress.kubernetes.io/limit-rps: '9'}}
   spec:
     tls: [{secretName: broken}]
     rules: [{host: a.test, http: {paths: [{path: /x, backend: {}}, {path: /z, backend: {service: {name: web}}}]}}]";
@@ -111,11 +111,12 @@ Ingress b/second:
         yaml,
         expect![[r#"
         second: an older rule serves a.test/x: remove one of them
-        second: annotations of other controllers have no effect: nginx.ingress.kubernetes.io/affinity
+        second: annotations of other controllers have no effect: nginx.ingress.kubernetes.io/limit-rps
         second: port 443 on m2 is taken
         second: resource backends are not supported: name a Service
         second: the Secret b/broken cannot be used: it is missing, or its type is not kubernetes.io/tls
         second: the Service b/web does not exist
+        second: the host "a.test" has no certificate, so clients get a self-signed one: name a TLS Secret for it in spec.tls
         first: 10.0.0.1 10.0.0.2
         second: 10.0.0.1
         GET a.test/x -> [10.1.0.1:1]
@@ -138,6 +139,74 @@ IngressClass other: {metadata: *default, spec: {controller: other.test/ingress}}
 Ingress a/classless: {spec: {}}
 Ingress a/named: {spec: {ingressClassName: other}}";
     check(yaml, expect!["GET a.test/ -> closed"]);
+}
+
+const STAND_IN: &str = "
+IngressClass balsa:
+  metadata: {annotations: {ingress.balsa.local/stands-in-for: 'nginx, traefik'}}
+  spec: {controller: balsa.local/ingress}
+Ingress a/moved:
+  spec: {ingressClassName: nginx, rules: [{host: n.test, http: &http {paths: [{backend: {service: {name: web, port: {number: 1}}}}]}}]}
+Ingress a/older:
+  metadata: {annotations: {kubernetes.io/ingress.class: traefik}}
+  spec: {rules: [{host: t.test, http: *http}]}
+";
+
+#[test]
+fn our_class_stands_in_for_absent_ones() {
+    check(
+        STAND_IN,
+        expect![[r"
+        moved: port 443 on m2 is taken
+        older: port 443 on m2 is taken
+        moved: 10.0.0.1
+        older: 10.0.0.1
+        GET n.test/ -> [10.1.0.1:1]
+        GET t.test:443/ -> [10.1.0.1:1]"]],
+    );
+}
+
+#[test]
+fn our_class_gives_way_to_the_real_controllers() {
+    let installed = "
+IngressClass traefik: {spec: {controller: traefik.io/ingress-controller}}
+IngressClass internal: {spec: {controller: k8s.io/ingress-nginx}}";
+    check(
+        &[STAND_IN, installed].concat(),
+        expect![[r"
+        moved: there is no IngressClass nginx, and that controller is installed under another name: use its class, or the class balsa
+        GET n.test/ -> closed"]],
+    );
+}
+
+#[test]
+fn an_ingress_without_a_controller_is_told() {
+    let yaml = "
+IngressClass balsa: {spec: {controller: balsa.local/ingress}}
+IngressClass other:
+  metadata: {annotations: {ingress.balsa.local/stands-in-for: nginx}}
+  spec: {controller: other.test/ingress}
+Ingress a/classless: {spec: {}}
+Ingress a/moved: {spec: {ingressClassName: nginx}}
+Ingress a/served: {spec: {ingressClassName: gce}, status: {loadBalancer: {ingress: [{ip: 192.0.2.1}]}}}";
+    check(
+        yaml,
+        expect![[r"
+        classless: no IngressClass is the default: set ingressClassName, for example to balsa
+        moved: there is no IngressClass nginx: install its controller, use the class balsa, or add nginx to the annotation ingress.balsa.local/stands-in-for of the IngressClass balsa
+        GET a.test/ -> closed"]],
+    );
+}
+
+#[test]
+fn the_connect_timeout_reaches_the_endpoints() {
+    for (given, expected) in [("9", 9), ("3600", 75), ("9s", 5)] {
+        let annotated = format!("traefik, nginx.ingress.kubernetes.io/proxy-connect-timeout: '{given}'}}");
+        let objects = fixture::objects(&[SERVICE, &STAND_IN.replace("traefik}", &annotated)].concat());
+        let table = plan(&fixture::input(&objects, Slice::of)).table;
+        let endpoints = table[&80].routes("t.test")[0].rule.backends[0].endpoints.as_ref().unwrap();
+        assert_eq!(endpoints.connect_timeout.as_secs(), expected);
+    }
 }
 
 #[test]

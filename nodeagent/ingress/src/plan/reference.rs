@@ -8,8 +8,9 @@ use k8s_openapi::api::networking::v1::ServiceBackendPort;
 use rustls::sign::CertifiedKey;
 
 use super::{Fault, fault};
+use crate::endpoints::{Endpoints, Protocol};
 use crate::gateway_api::Reference;
-use crate::table::Endpoints;
+use crate::limits::CONNECT_TIMEOUT;
 use crate::world::{BY_SERVICE, World};
 
 /// Comes before the lookup, so that a status does not tell which objects another namespace has.
@@ -38,7 +39,13 @@ pub fn certificate(world: &World, key: &ObjectKey) -> Result<Arc<CertifiedKey>, 
     pair.map_err(|why| fault("InvalidCertificateRef", format!("the Secret {key} cannot be used: {why}")))
 }
 
-pub fn endpoints(world: &World, key: &ObjectKey, wanted: &ServiceBackendPort) -> Result<Endpoints, Fault> {
+/// Without a `protocol`, the `appProtocol` of the port decides.
+pub fn endpoints(
+    world: &World,
+    key: &ObjectKey,
+    wanted: &ServiceBackendPort,
+    protocol: Option<Protocol>,
+) -> Result<Endpoints, Fault> {
     let refuse = |reason, why: &str| fault(reason, format!("the Service {key} {why}"));
     let service = world.services.get(key);
     let spec = service.as_ref().and_then(|service| service.spec.as_ref());
@@ -54,11 +61,14 @@ pub fn endpoints(world: &World, key: &ObjectKey, wanted: &ServiceBackendPort) ->
         let name = wanted.name.clone().unwrap_or_else(|| wanted.number.unwrap_or_default().to_string());
         refuse("BackendNotFound", &format!("has no TCP port {name}"))
     })?;
-    let is_h2c = match port.app_protocol.as_deref().unwrap_or_default().to_lowercase().as_str() {
-        "https" | "kubernetes.io/wss" => {
+    let protocol = match (protocol, port.app_protocol.as_deref().unwrap_or_default().to_lowercase().as_str())
+    {
+        (Some(protocol), _) => protocol,
+        (None, "https" | "kubernetes.io/wss") => {
             return Err(refuse("UnsupportedProtocol", "expects TLS: name a port with plain HTTP"));
         }
-        other => matches!(other, "kubernetes.io/h2c" | "grpc"),
+        (None, "kubernetes.io/h2c" | "grpc") => Protocol::H2c,
+        (None, _) => Protocol::Http,
     };
     let mut ready = Vec::new();
     for slice in world.slices.by_index(BY_SERVICE, &key.to_string()) {
@@ -73,5 +83,5 @@ pub fn endpoints(world: &World, key: &ObjectKey, wanted: &ServiceBackendPort) ->
     }
     ready.sort();
     ready.dedup();
-    Ok(Endpoints { ready, is_h2c })
+    Ok(Endpoints { ready, protocol, connect_timeout: CONNECT_TIMEOUT })
 }

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use balsa_base::flags::duration;
-use http::header::CONTENT_LENGTH;
 use http::uri::PathAndQuery;
 use http::{HeaderName, HeaderValue, StatusCode};
 use k8s_openapi::api::core::v1::Service;
@@ -15,13 +14,14 @@ use k8s_openapi::api::networking::v1::ServiceBackendPort;
 
 use super::{Fault, fault, reference};
 use crate::access::Access;
+use crate::endpoints::{Endpoints, Protocol};
 use crate::gateway_api::{
     AnyRoute, Field, Filter, GrpcMethod, HeaderModifier, Method, PathModifier, Reference, RouteMatch,
     RouteRule, Timeouts,
 };
 use crate::limits::LONGEST_TIMEOUT;
-use crate::proxy::HOP_BY_HOP;
-use crate::table::{Backend, Edit, Edits, Endpoints, Match, Route, Rule};
+use crate::proxy::is_editable;
+use crate::table::{Backend, Edit, Edits, Match, Route, Rule};
 use crate::world::World;
 
 /// The error names the part that is not supported.
@@ -87,7 +87,8 @@ impl Rules {
                 // gRPC clients read 503 as UNAVAILABLE, and 404 as UNIMPLEMENTED.
                 if R::IS_GRPC { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::INTERNAL_SERVER_ERROR }
             });
-            let endpoints = endpoints.map(|it| Endpoints { is_h2c: it.is_h2c || R::IS_GRPC, ..it });
+            let endpoints =
+                endpoints.map(|it| if R::IS_GRPC { Endpoints { protocol: Protocol::H2c, ..it } } else { it });
             rule.backends.push(Backend { weight: backend.weight.unwrap_or(1), endpoints, edits });
         }
         if R::IS_GRPC && rule.backends.is_empty() {
@@ -106,7 +107,12 @@ fn endpoints(world: &World, route: &impl AnyRoute, target: &Reference) -> Result
         return Err(fault("InvalidKind", format!("the backend {} must be a Service", target.name)));
     }
     let key = reference::permitted::<_, Service>(world, route, target)?;
-    reference::endpoints(world, &key, &ServiceBackendPort { name: None, number: target.port.map(i32::from) })
+    reference::endpoints(
+        world,
+        &key,
+        &ServiceBackendPort { name: None, number: target.port.map(i32::from) },
+        None,
+    )
 }
 
 fn matcher(given: &RouteMatch) -> Supported<Match> {
@@ -191,11 +197,7 @@ fn add_edits(edits: &mut Edits, filter: &Filter) -> Supported<()> {
     Ok(())
 }
 
-/// Routes share connections, so no route may change how messages are framed.
 fn editable(name: &str) -> Supported<HeaderName> {
-    let parsed = name
-        .parse::<HeaderName>()
-        .ok()
-        .filter(|name| name != CONTENT_LENGTH && !HOP_BY_HOP.contains(&name.as_str()));
+    let parsed = name.parse::<HeaderName>().ok().filter(is_editable);
     parsed.ok_or_else(|| format!("changing the header {name:.256}"))
 }

@@ -7,11 +7,11 @@ use tokio::io::AsyncWriteExt;
 use super::traffic_test::{Site, read_until};
 
 const NGINX: &str = "nginx.ingress.kubernetes.io";
-const ELSEWHERE: &str = "whitelist-source-range=10.0.0.0/8";
-const BASIC: &str = "auth-type=basic auth-secret=users";
+pub(super) const ELSEWHERE: &str = "whitelist-source-range=10.0.0.0/8";
+pub(super) const BASIC: &str = "auth-type=basic auth-secret=users";
 
 /// `annotations` are `NAME=VALUE` words. A name without a prefix is one of ingress-nginx.
-fn ingress(name: &str, path_type: &str, path: &str, annotations: &str) -> String {
+pub(super) fn ingress(name: &str, path_type: &str, path: &str, annotations: &str) -> String {
     let annotation = |word: &str| {
         let (name, value) = word.split_once('=').unwrap();
         (if name.contains('/') { name.to_owned() } else { format!("{NGINX}/{name}") }, json!(value))
@@ -24,7 +24,7 @@ fn ingress(name: &str, path_type: &str, path: &str, annotations: &str) -> String
 }
 
 /// Adds the default class, an open Ingress for `/`, and Secrets in which the password of ann is `x`. Returns the events.
-fn install(site: &Site, objects: &str) -> String {
+pub(super) fn install(site: &Site, objects: &str) -> String {
     let hash = "$apr1$ab$eIePjsejfBGR8ITtu2z0U1";
     let [file, hash, plain] =
         [&format!("# staff\r\nann:{hash}:Ann\r\n"), hash, "ann:hidden"].map(|it| BASE64_STANDARD.encode(it));
@@ -40,7 +40,7 @@ Secret a/plain: {{data: {{auth: '{plain}'}}}}\n"
     Vec::from_iter(site.install(&[&common, &ingress("open", "Prefix", "/", ""), objects].concat())).join("\n")
 }
 
-async fn status(site: &Site, path: &str, login: &str) -> u16 {
+pub(super) async fn status(site: &Site, path: &str, login: &str) -> u16 {
     let header = format!("Authorization: Basic {}\n", BASE64_STANDARD.encode(login));
     site.get(path, if login.is_empty() { "" } else { &header }).await[9..12].parse().unwrap()
 }
@@ -79,7 +79,12 @@ async fn a_route_whose_restriction_cannot_be_enforced_is_not_served() {
     let site = Site::start("").await;
     for (annotations, reason) in [
         ("traefik.ingress.kubernetes.io/router.middlewares=auth", "router.middlewares can restrict access"),
-        ("auth-url=http://login.test", "auth-url can restrict access"),
+        ("traefik.ingress.kubernetes.io/router.tls.options=mtls", "tls.options can restrict access"),
+        ("auth-signin=http://login.test", "auth-signin can restrict access"),
+        ("configuration-snippet=x permanent-redirect=https://b.test", "snippet can restrict access"),
+        ("permanent-redirect=b.test", "give a path, or a URL"),
+        ("backend-protocol=HTTPS proxy-ssl-verify=on", "authenticate the backend"),
+        ("backend-protocol=GRPCS proxy-ssl-secret=a/ca", "authenticate the backend"),
         ("whitelist-source-range=", "is no address"),
         ("whitelist-source-range=127.0.0.1,10.0.0.0/33", "is no address"),
         ("auth-type=basic", "need each other"),

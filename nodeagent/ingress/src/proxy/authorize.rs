@@ -1,4 +1,4 @@
-//! Checks a request's address and password against the access rules of its routes.
+//! Checks a request's address, password and `auth-url` against the access rules of its routes.
 //!
 //! Password hashes are slow by design, and anyone can ask for one. So only a few are computed at a time, outside the
 //! async threads, and a client has one place in the queue however many requests it sends.
@@ -12,11 +12,15 @@ use http::header::{AUTHORIZATION, WWW_AUTHENTICATE};
 use http::{HeaderMap, Response, StatusCode};
 use tokio::sync::{Mutex, Semaphore};
 
-use super::body::{Body, plain, text};
+use super::auth_request::{self, Answer, Cookies};
+use super::body::{Body, not_served, plain};
+use super::connection::Connection;
+use super::headers::remove_any_spelling;
 use super::share::network_of;
-use crate::access::{Access, Basic};
+use crate::access::{Access, Basic, Checks};
 use crate::limits::{HASH_QUEUE_PLACES, HASH_WAIT, HASHES_AT_ONCE, PASSWORD_BYTES};
 use crate::users::User;
+use crate::variables::Values;
 
 pub struct Authorizer {
     hashing: Arc<Semaphore>,
@@ -25,49 +29,108 @@ pub struct Authorizer {
     key: RandomState,
 }
 
+pub enum Verdict {
+    /// With the cookies for its response.
+    Passed(Cookies),
+    Refused(Response<Body>),
+}
+
 impl Authorizer {
     pub fn new() -> Self {
         let places = (0..HASH_QUEUE_PLACES).map(|_| Mutex::new(())).collect();
         Self { hashing: Arc::new(Semaphore::new(HASHES_AT_ONCE)), places, key: RandomState::new() }
     }
 
-    /// Returns the answer to a request that must not pass. A password for the proxy is removed from `headers`.
-    pub async fn refusal(
+    /// If the request passes, `headers` loses its password for the proxy, and gains what the `auth-url` has granted.
+    /// Only the `own` rule of the route can grant anything, since the others may belong to another tenant.
+    pub async fn check(
         &self,
         rules: &[Arc<Access>],
-        client: IpAddr,
+        own: Option<&Arc<Access>>,
+        connection: &Connection,
+        values: &Values<'_>,
         headers: &mut HeaderMap,
-    ) -> Option<Response<Body>> {
+    ) -> Verdict {
+        let mut granted = HeaderMap::new();
         let mut has_basic = false;
         for access in rules {
             let checks = match &**access {
                 Access::Checked(checks) => checks,
-                Access::NotServed(status) => {
-                    let why =
-                        "This route is not served. The events or the status of its object give the reason.";
-                    return Some(text(*status, format!("{status}\n{why}\n")));
-                }
+                Access::NotServed(status) => return Verdict::Refused(not_served(*status)),
             };
             has_basic |= checks.basic.is_some();
-            let basic = match checks.admit(client) {
-                Ok(Some(basic)) => basic,
-                Ok(None) => continue,
-                Err(status) => return Some(plain(status)),
+            let answer = match checks.needs_login(connection.client) {
+                Ok(true) => self.log_in(checks, connection, values, headers).await,
+                Ok(false) => Answer::Allowed(HeaderMap::new()),
+                Err(status) => Answer::Refused(plain(status)),
             };
-            match self.authenticate(basic, client, headers).await {
-                Some(true) => {}
-                Some(false) => {
-                    let mut response = plain(StatusCode::UNAUTHORIZED);
-                    response.headers_mut().insert(WWW_AUTHENTICATE, basic.challenge.clone());
-                    return Some(response);
+            match answer {
+                Answer::Allowed(answer) if own.is_some_and(|own| Arc::ptr_eq(own, access)) => {
+                    granted = answer
                 }
-                None => return Some(plain(StatusCode::TOO_MANY_REQUESTS)),
+                Answer::Allowed(_) => {}
+                Answer::Refused(response) => return Verdict::Refused(response),
             }
         }
         if has_basic {
             headers.remove(AUTHORIZATION);
         }
-        None
+        for name in
+            rules.iter().filter_map(|access| access.auth_url()).flat_map(|auth| &auth.response_headers)
+        {
+            remove_any_spelling(headers, name);
+        }
+        let Some(auth) = own.and_then(|own| own.auth_url()) else {
+            return Verdict::Passed(Cookies::default());
+        };
+        for (name, value) in granted.iter().filter(|(name, _)| auth.response_headers.contains(name)) {
+            headers.append(name, value.clone());
+        }
+        Verdict::Passed(Cookies::of(auth, &granted))
+    }
+
+    async fn log_in(
+        &self,
+        checks: &Checks,
+        connection: &Connection,
+        values: &Values<'_>,
+        headers: &HeaderMap,
+    ) -> Answer {
+        let refusal = match &checks.basic {
+            Some(basic) => self.password_refusal(basic, connection.client, headers).await,
+            None => None,
+        };
+        let is_settled = match refusal {
+            Some(_) => !checks.satisfy_any,
+            None => checks.satisfy_any && checks.basic.is_some(),
+        };
+        let Some(auth) = checks.auth_url.as_ref().filter(|_| !is_settled) else {
+            return refusal.map_or_else(|| Answer::Allowed(HeaderMap::new()), Answer::Refused);
+        };
+        match (auth_request::ask(auth, connection, values, headers).await, refusal) {
+            // Either login would do, so the client is asked for its password unless there is a page to sign in.
+            (Answer::Refused(response), Some(refusal)) if !response.status().is_redirection() => {
+                Answer::Refused(refusal)
+            }
+            (answer, _) => answer,
+        }
+    }
+
+    async fn password_refusal(
+        &self,
+        basic: &Basic,
+        client: IpAddr,
+        headers: &HeaderMap,
+    ) -> Option<Response<Body>> {
+        match self.authenticate(basic, client, headers).await {
+            Some(true) => None,
+            Some(false) => {
+                let mut response = plain(StatusCode::UNAUTHORIZED);
+                response.headers_mut().insert(WWW_AUTHENTICATE, basic.challenge.clone());
+                Some(response)
+            }
+            None => Some(plain(StatusCode::TOO_MANY_REQUESTS)),
+        }
     }
 
     /// `None` if the password could not be checked in time.

@@ -2,7 +2,7 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
@@ -14,6 +14,7 @@ use hyper::body::Incoming;
 use parking_lot::Mutex;
 use tokio::time::Sleep;
 
+use super::idle::Extension;
 use super::share::Share;
 
 pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
@@ -22,6 +23,11 @@ pub type Body = BoxBody<Bytes, BoxError>;
 /// An answer of the proxy itself.
 pub fn plain(status: StatusCode) -> Response<Body> {
     text(status, format!("{status}\n"))
+}
+
+pub fn not_served(status: StatusCode) -> Response<Body> {
+    let why = "This route is not served. The events or the status of its object give the reason.";
+    text(status, format!("{status}\n{why}\n"))
 }
 
 pub fn text(status: StatusCode, text: String) -> Response<Body> {
@@ -78,6 +84,10 @@ impl http_body::Body for Offer {
 pub struct Bounded {
     pub inner: Incoming,
     pub deadline: Option<Pin<Box<Sleep>>>,
+    /// The longest wait for the next piece.
+    pub read_timeout: Option<Extension>,
+    /// Runs only while the backend is waited for, and not while the client is slow.
+    pub read_timer: Option<Pin<Box<Sleep>>>,
     pub _seat: Share,
 }
 
@@ -92,7 +102,18 @@ impl http_body::Body for Bounded {
         if self.deadline.as_mut().is_some_and(|deadline| deadline.as_mut().poll(context).is_ready()) {
             return Poll::Ready(Some(Err("the route's timeout has passed".into())));
         }
-        Pin::new(&mut self.inner).poll_frame(context).map_err(Into::into)
+        if let Poll::Ready(frame) = Pin::new(&mut self.inner).poll_frame(context) {
+            self.read_timer = None;
+            return Poll::Ready(frame).map_err(Into::into);
+        }
+        let Some(timeout) = self.read_timeout.as_deref().copied() else { return Poll::Pending };
+        ready!(
+            self.read_timer
+                .get_or_insert_with(|| Box::pin(tokio::time::sleep(timeout)))
+                .as_mut()
+                .poll(context)
+        );
+        Poll::Ready(Some(Err("the route's read timeout has passed".into())))
     }
 
     fn is_end_stream(&self) -> bool {

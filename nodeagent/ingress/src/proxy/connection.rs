@@ -18,7 +18,7 @@ use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 
 use super::body::BoxError;
-use super::idle::IdleLimit;
+use super::idle::{Extensions, IdleLimit};
 use super::share::Share;
 use super::verbatim::{Masking, Originals};
 use super::{Proxy, exchange, tls};
@@ -34,6 +34,8 @@ pub struct Connection {
     pub server_name: Option<String>,
     /// Is cancelled when the port closes.
     pub stop: CancellationToken,
+    /// Lengthens `--idle-timeout`.
+    pub extensions: Extensions,
     peer: Peer,
     /// It is taken at the first request, so silent connections cannot keep others out.
     seat: OnceLock<Share>,
@@ -78,6 +80,7 @@ async fn serve(
     let (client, mut local) = (address.ip(), stream.get_ref().local_addr()?);
     local.set_ip(local.ip().to_canonical());
     let stream = IdleLimit::new(stream, proxy.idle_timeout);
+    let extensions = stream.extensions();
     let is_tls = proxy.table.load().get(&local.port()).is_some_and(|port| port.is_tls);
     let public_port =
         proxy.table.load().get(&local.port()).and_then(|port| port.service_port).unwrap_or(local.port());
@@ -95,6 +98,7 @@ async fn serve(
         public_port,
         server_name,
         stop,
+        extensions,
         peer,
         seat: OnceLock::new(),
     });

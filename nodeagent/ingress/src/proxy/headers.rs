@@ -1,15 +1,14 @@
 //! The headers that a proxy removes and adds. Source: RFC 9110 §7.6.1.
 
-use http::header::{CONNECTION, CONTENT_LENGTH, COOKIE, EXPECT, TE, TRANSFER_ENCODING, UPGRADE};
-use http::request::Parts;
-use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Version};
+use http::header::{CONNECTION, CONTENT_LENGTH, COOKIE, EXPECT, TE, TRANSFER_ENCODING};
+use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 
 use super::connection::Connection;
 use super::target::Target;
 use crate::limits::HOPS;
 use crate::table::Edit;
 
-pub const HOP_BY_HOP: [&str; 9] = [
+const HOP_BY_HOP: [&str; 9] = [
     "connection",
     "http2-settings",
     "keep-alive",
@@ -22,17 +21,9 @@ pub const HOP_BY_HOP: [&str; 9] = [
 ];
 const HOP_COUNT: &str = "x-balsa-hops";
 
-/// No other upgrade passes: after one to h2c, a client could send requests that no route has matched.
-pub fn wants_websocket(request: &Parts) -> bool {
-    request.version == Version::HTTP_11
-        && request.method == Method::GET
-        && has_token(&request.headers, CONNECTION, "upgrade")
-        && has_token(&request.headers, UPGRADE, "websocket")
-}
-
-pub fn add_websocket(headers: &mut HeaderMap) {
-    headers.insert(CONNECTION, HeaderValue::from_static("Upgrade"));
-    headers.insert(UPGRADE, HeaderValue::from_static("websocket"));
+/// Routes share connections, so no route may change how messages are framed.
+pub fn is_editable(name: &HeaderName) -> bool {
+    name != CONTENT_LENGTH && !HOP_BY_HOP.contains(&name.as_str())
 }
 
 /// Runs before the routing, so that a match on a header cannot be met by a forged one either.
@@ -115,11 +106,21 @@ pub fn remove_claims(headers: &mut HeaderMap) {
     }
 }
 
+/// Removes what a client has sent under this name, or under one that CGI would take for it. The count of hops stays.
+pub fn remove_any_spelling(headers: &mut HeaderMap, name: &HeaderName) {
+    let spelled = |name: &HeaderName| name.as_str().replace(['_', '.'], "-");
+    let wanted = spelled(name);
+    let is_same = |other: &&HeaderName| other.as_str().len() == wanted.len() && spelled(other) == wanted;
+    for other in headers.keys().filter(is_same).filter(|it| *it != HOP_COUNT).cloned().collect::<Vec<_>>() {
+        headers.remove(other);
+    }
+}
+
 pub fn has_token(headers: &HeaderMap, name: HeaderName, token: &str) -> bool {
     tokens(headers, name).any(|found| found.eq_ignore_ascii_case(token))
 }
 
-fn tokens(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
+pub fn tokens(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
     headers
         .get_all(name)
         .into_iter()

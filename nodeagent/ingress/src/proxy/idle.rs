@@ -2,30 +2,66 @@
 
 use std::io;
 use std::pin::Pin;
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep};
 
 pub struct IdleLimit<S> {
     stream: S,
     limit: Duration,
+    extensions: Extensions,
+    last_traffic: Instant,
     timer: Pin<Box<Sleep>>,
+}
+
+/// The further silence that the requests on a connection may need, such as a long poll. The longest one counts.
+#[derive(Clone, Default)]
+pub struct Extensions(Arc<Mutex<Vec<Weak<Duration>>>>);
+
+/// Counts until it is dropped.
+pub type Extension = Arc<Duration>;
+
+impl Extensions {
+    pub fn add(&self, silence: Duration) -> Extension {
+        let extension = Arc::new(silence);
+        let mut all = self.0.lock();
+        all.retain(|other| other.strong_count() > 0);
+        all.push(Arc::downgrade(&extension));
+        extension
+    }
+
+    fn longest(&self) -> Duration {
+        self.0.lock().iter().filter_map(Weak::upgrade).map(|silence| *silence).max().unwrap_or_default()
+    }
 }
 
 impl<S> IdleLimit<S> {
     pub fn new(stream: S, limit: Duration) -> Self {
-        Self { stream, limit, timer: Box::pin(tokio::time::sleep(limit)) }
+        let timer = Box::pin(tokio::time::sleep(limit));
+        Self { stream, limit, extensions: Extensions::default(), last_traffic: Instant::now(), timer }
+    }
+
+    pub fn extensions(&self) -> Extensions {
+        self.extensions.clone()
     }
 
     fn check<T>(&mut self, context: &mut Context<'_>, polled: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
         if polled.is_ready() {
-            self.timer.as_mut().reset(Instant::now() + self.limit);
+            self.last_traffic = Instant::now();
+            self.timer.as_mut().reset(self.last_traffic + self.limit);
             return polled;
         }
-        ready!(self.timer.as_mut().poll(context));
-        Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
+        loop {
+            ready!(self.timer.as_mut().poll(context));
+            if self.last_traffic.elapsed() >= self.limit + self.extensions.longest() {
+                return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
+            }
+            self.timer.as_mut().reset(Instant::now() + self.limit);
+        }
     }
 }
 
@@ -74,5 +110,15 @@ mod tests {
             stream.write_u8(1).await.unwrap();
         }
         assert_eq!(stream.read_u8().await.unwrap_err().kind(), io::ErrorKind::TimedOut);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_extension_counts_while_it_is_held() {
+        let (near, _far) = tokio::io::duplex(8);
+        let mut stream = IdleLimit::new(near, Duration::from_secs(3));
+        let extension = stream.extensions().add(Duration::from_secs(100));
+        assert!(tokio::time::timeout(Duration::from_secs(50), stream.read_u8()).await.is_err());
+        drop(extension);
+        assert!(tokio::time::timeout(Duration::from_secs(4), stream.read_u8()).await.unwrap().is_err());
     }
 }

@@ -3,17 +3,24 @@
 
 #[cfg(test)]
 mod annotation_test;
+mod auth_request;
+#[cfg(test)]
+mod auth_url_test;
 mod authorize;
 mod body;
 mod connection;
 mod exchange;
 mod headers;
 mod idle;
+#[cfg(test)]
+mod nginx_test;
+mod remote;
 mod share;
 mod target;
 mod tls;
 #[cfg(test)]
 mod traffic_test;
+mod upgrade;
 mod upstream;
 mod verbatim;
 
@@ -25,18 +32,20 @@ use balsa_base::listener::{Connections, Limits};
 use tokio_util::task::TaskTracker;
 
 pub use connection::accept;
-pub use headers::HOP_BY_HOP;
+pub use headers::is_editable;
 
 use crate::Args;
 use crate::limits::FIRST_REQUEST_TIMEOUT;
 use crate::table::Table;
 use authorize::Authorizer;
+use remote::Remote;
 use share::Shares;
 use upstream::Upstream;
 
 pub struct Proxy {
     table: ArcSwap<Table>,
     upstream: Upstream,
+    remote: Remote,
     authorizer: Authorizer,
     /// Bounds the connections that have sent no request yet. The others count in `connections`.
     accepted: Connections,
@@ -55,6 +64,7 @@ impl Proxy {
         Self {
             table: ArcSwap::default(),
             upstream: Upstream::new(),
+            remote: Remote::new(),
             authorizer: Authorizer::new(),
             accepted: Connections::new(limits),
             connections: seats(),

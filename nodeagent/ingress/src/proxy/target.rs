@@ -3,7 +3,7 @@
 use http::header::HOST;
 use http::request::Parts;
 use http::uri::Authority;
-use http::{StatusCode, Version};
+use http::{Method, StatusCode, Version};
 
 use super::connection::Connection;
 use crate::gateway_api::{PathModifier, Redirect};
@@ -11,6 +11,7 @@ use crate::limits::HOST_BYTES;
 use crate::path;
 use crate::pattern::Template;
 use crate::table::Route;
+use crate::variables::Values;
 
 pub struct Target {
     /// As the client wrote it.
@@ -21,6 +22,8 @@ pub struct Target {
     pub path: String,
     pub canonical_path: String,
     query: Option<String>,
+    /// The path and query, as the client wrote them.
+    request_uri: String,
 }
 
 impl Target {
@@ -45,7 +48,8 @@ impl Target {
         let (path, query) = sent.split_once('?').map_or((sent, None), |(path, query)| (path, Some(query)));
         let path = if path.is_empty() { request.uri.path() } else { path };
         let (canonical_path, query) = (path::canonical(path)?, query.map(str::to_owned));
-        Some(Self { authority, host, path: path.to_owned(), canonical_path, query })
+        let request_uri = if sent.starts_with('/') { sent.to_owned() } else { format!("/{sent}") };
+        Some(Self { authority, host, path: path.to_owned(), canonical_path, query, request_uri })
     }
 
     /// The path and query for the backend. `None` if a rewrite made a dot segment, as `/app(.*)` does with `/app..`.
@@ -54,6 +58,16 @@ impl Target {
             Some(template) => Some(self.fill(route, template))
                 .filter(|filled| filled.split('?').next().and_then(path::canonical).is_some()),
             None => Some(self.path_and_query(route, &route.rule.rewrite.path)),
+        }
+    }
+
+    pub fn values(&self, method: &Method, connection: &Connection) -> Values<'_> {
+        Values {
+            scheme: connection.scheme(),
+            host: &self.host,
+            http_host: self.authority.as_str(),
+            request_uri: &self.request_uri,
+            method: method.clone(),
         }
     }
 

@@ -1,4 +1,5 @@
-//! Chooses the certificate of each handshake from the current table. A name without one fails the handshake.
+//! Chooses the certificate of each handshake from the current table.
+//! On the port of Ingresses, the table has a default. Elsewhere, a name without a certificate fails the handshake.
 
 use std::fmt;
 use std::sync::Arc;

@@ -13,21 +13,30 @@ use hyper::body::Incoming;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
 use k8s_openapi::ByteString;
+use k8s_openapi::api::discovery::v1::EndpointSlice;
+use rustls::sign::SingleCertAndKey;
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 
 use super::body::{Body, BoxError};
-use super::{Proxy, accept, headers};
+use super::verbatim::{Masking, Originals};
+use super::{Proxy, accept};
+use crate::plan::Input;
 use crate::world::Slice;
-use crate::{fixture, plan};
+use crate::{fixture, plan, self_signed};
 
 const HTTP_GATEWAY: &str = "Gateway a/gate: {spec: {listeners: [{port: FRONT, protocol: HTTP}]}}";
 const OBJECTS: &str = "
 Service a/web:
   spec: {ports: [{name: h1, port: 1}, {name: h2, port: 2, appProtocol: kubernetes.io/h2c}, {name: self, port: 3},
-    {name: dead, port: 4}, {name: none, port: 5}, {name: half, port: 6}]}
+    {name: dead, port: 4}, {name: none, port: 5}, {name: half, port: 6}, {name: tls, port: 7},
+    {name: both, port: 8}]}
+EndpointSlice a/secure: {ports: [{name: tls, port: SECURE}]}
+EndpointSlice a/one: {ports: [{name: both, port: LIVE}]}
+EndpointSlice a/other: {ports: [{name: both, port: SECOND}]}
 EndpointSlice a/live: {ports: [{name: h1, port: LIVE}, {name: h2, port: LIVE}, {name: half, port: LIVE}, {name: self, port: FRONT}]}
 EndpointSlice a/dead: {ports: [{name: dead, port: DEAD}, {name: half, port: DEAD}]}
 HTTPRoute a/route:
@@ -53,8 +62,11 @@ HTTPRoute a/route:
 
 pub(super) struct Site {
     proxy: Arc<Proxy>,
-    front: SocketAddr,
-    live: SocketAddr,
+    pub(super) front: SocketAddr,
+    pub(super) live: SocketAddr,
+    second: SocketAddr,
+    /// Has a self-signed certificate.
+    pub(super) secure: SocketAddr,
     /// Holds a port that refuses connections.
     dead: TcpSocket,
 }
@@ -62,39 +74,50 @@ pub(super) struct Site {
 impl Site {
     pub(super) async fn start(flags: &str) -> Self {
         let any: SocketAddr = "127.0.0.1:0".parse().unwrap();
-        let (front, back) = (TcpListener::bind(any).await.unwrap(), TcpListener::bind(any).await.unwrap());
-        let (proxy, dead) = (Arc::new(Proxy::new(&fixture::args(flags))), TcpSocket::new_v4().unwrap());
+        let front = TcpListener::bind(any).await.unwrap();
+        let dead = TcpSocket::new_v4().unwrap();
         dead.bind(any).unwrap();
-        let site = Self { proxy, front: front.local_addr().unwrap(), live: back.local_addr().unwrap(), dead };
+        let certificate = Arc::new(SingleCertAndKey::from(self_signed::certificate()));
+        let mut tls = rustls::ServerConfig::builder().with_no_client_auth().with_cert_resolver(certificate);
+        tls.alpn_protocols = vec![b"h2".to_vec()];
+        let site = Self {
+            proxy: Arc::new(Proxy::new(&fixture::args(flags))),
+            front: front.local_addr().unwrap(),
+            live: start_backend(None).await,
+            second: start_backend(None).await,
+            secure: start_backend(Some(Arc::new(tls).into())).await,
+            dead,
+        };
         site.install(HTTP_GATEWAY);
         tokio::spawn(accept(site.proxy.clone(), front, CancellationToken::new()));
-        tokio::spawn(async move {
-            while let Ok((stream, _)) = back.accept().await {
-                let (server, service) =
-                    (auto::Builder::new(TokioExecutor::new()), hyper::service::service_fn(backend));
-                tokio::spawn(
-                    server.serve_connection_with_upgrades(TokioIo::new(stream), service).into_owned(),
-                );
-            }
-        });
         site
     }
 
     /// Returns the messages of the events.
     pub(super) fn install(&self, objects: &str) -> BTreeSet<String> {
+        self.install_with(objects, |_| {})
+    }
+
+    pub(super) fn install_with(&self, objects: &str, adjust: impl FnOnce(&mut Input)) -> BTreeSet<String> {
         let mut yaml = [OBJECTS, objects].concat();
-        for (name, address) in
-            [("FRONT", self.front), ("LIVE", self.live), ("DEAD", self.dead.local_addr().unwrap())]
-        {
+        let dead = self.dead.local_addr().unwrap();
+        for (name, address) in [
+            ("FRONT", self.front),
+            ("LIVE", self.live),
+            ("SECOND", self.second),
+            ("SECURE", self.secure),
+            ("DEAD", dead),
+        ] {
             yaml = yaml.replace(&format!("port: {name}"), &format!("port: {}", address.port()));
         }
-        let on_loopback = |slice| Slice {
-            service: "a/web".to_owned(),
+        let on_loopback = |slice: EndpointSlice| Slice {
+            service: format!("{}/web", slice.metadata.namespace.as_ref().unwrap()),
             ready: vec![[127, 0, 0, 1].into()],
             ..Slice::of(slice)
         };
         let mut input = fixture::input(&fixture::objects(&yaml), on_loopback);
         input.http_port = self.front.port();
+        adjust(&mut input);
         let plan = plan::plan(&input);
         self.proxy.install(plan.table);
         plan.report.events.into_values().filter_map(|event| event.message).collect()
@@ -117,8 +140,50 @@ impl Site {
     }
 }
 
-/// Echoes websockets and the bodies of POSTs, reads those of PUTs, and describes other requests.
-async fn backend(request: Request<Incoming>) -> Result<Response<Body>, Infallible> {
+async fn start_backend(tls: Option<tokio_rustls::TlsAcceptor>) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let serve = move |stream: TcpStream, tls: Option<tokio_rustls::TlsAcceptor>| async move {
+        let stream = match tls {
+            Some(tls) => Either::Left(tls.accept(stream).await.ok()?),
+            None => Either::Right(stream),
+        };
+        // hyper would refuse a target with quotes. This way it sees underscores.
+        let stream = Masking::new(stream, Originals::default());
+        let service = hyper::service::service_fn(move |request| backend(request, address));
+        let server = auto::Builder::new(TokioExecutor::new());
+        server.serve_connection_with_upgrades(TokioIo::new(stream), service).into_owned().await.ok()
+    };
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            tokio::spawn(serve(stream, tls.clone()));
+        }
+    });
+    address
+}
+
+/// Answers with the status that the header `Verdict` asks for, and tells in `X-Seen` what it was sent.
+fn authenticate(request: &Request<Incoming>) -> Response<Body> {
+    let headers =
+        request.headers().iter().map(|(name, value)| format!(" {name}:{}", value.to_str().unwrap()));
+    let seen = format!("{} {}{}", request.method(), request.uri(), headers.collect::<String>());
+    let response = Response::builder()
+        .status(request.headers().get("verdict").map_or("401", |it| it.to_str().unwrap()))
+        .header("x-seen", seen)
+        .header("x-user", "ann")
+        .header("set-cookie", "login=1")
+        .header("www-authenticate", "Bearer");
+    response.body("private".to_owned().map_err(BoxError::from).boxed()).unwrap()
+}
+
+/// Echoes tunnels and the bodies of POSTs, reads those of PUTs, and describes other requests.
+async fn backend(request: Request<Incoming>, address: SocketAddr) -> Result<Response<Body>, Infallible> {
+    if request.uri().path().starts_with("/verify") {
+        return Ok(authenticate(&request));
+    }
+    if request.uri() == "/app/pod" {
+        return Ok(Response::new(address.to_string().map_err(BoxError::from).boxed()));
+    }
     if request.uri() == "/never" {
         return std::future::pending().await;
     }
@@ -126,18 +191,19 @@ async fn backend(request: Request<Incoming>) -> Result<Response<Body>, Infallibl
         let received = request.into_body().collect().await.is_ok();
         return Ok(Response::new(format!("received: {received}").map_err(BoxError::from).boxed()));
     }
-    if request.method() == "POST" {
+    if request.method() == "POST" && !request.headers().contains_key("upgrade") {
         return Ok(Response::new(request.into_body().map_err(BoxError::from).boxed()));
     }
-    if request.headers().contains_key("upgrade") {
+    if let Some(offered) = request.headers().get("upgrade") {
+        let protocol = request.headers().get("switch-to").unwrap_or(offered).clone();
         tokio::spawn(async move {
             let (mut from, mut to) =
                 tokio::io::split(TokioIo::new(hyper::upgrade::on(request).await.unwrap()));
             tokio::io::copy(&mut from, &mut to).await
         });
-        let mut response = Response::builder().status(101).body(Body::default()).unwrap();
-        headers::add_websocket(response.headers_mut());
-        return Ok(response);
+        let response =
+            Response::builder().status(101).header("connection", "upgrade").header("upgrade", protocol);
+        return Ok(response.body(Body::default()).unwrap());
     }
     let mut lines: Vec<_> =
         request.headers().iter().map(|(name, value)| format!("{name}={}", value.to_str().unwrap())).collect();
@@ -146,7 +212,7 @@ async fn backend(request: Request<Incoming>) -> Result<Response<Body>, Infallibl
     Ok(Response::new(text.map_err(BoxError::from).boxed()))
 }
 
-fn tls_secret(name: &str, chain: String, key: &rcgen::KeyPair) -> String {
+pub(super) fn tls_secret(name: &str, chain: String, key: &rcgen::KeyPair) -> String {
     let [chain, key] = [chain, key.serialize_pem()].map(|pem| ByteString(pem.into()));
     format!("\nSecret a/{name}: {}", json!({ "data": { "tls.crt": chain, "tls.key": key } }))
 }
@@ -188,6 +254,7 @@ async fn each_case_has_its_answer() {
     for (path, headers, expected) in [
         ("/h2c", "", "http://a.test/h2c HTTP/2.0"),
         ("/h2c?a=\"", "", "http://a.test/h2c?a=%22 HTTP/2.0"),
+        ("/", "Connection: upgrade\nUpgrade: derp\n", "200 OK"),
         ("/moved/x?q", "", "location: https://a.test/x?q"),
         ("/x/%2e%2e/old", "", "400 Bad Request"),
         ("/", "Host: b.test\n", "400 Bad Request"),
