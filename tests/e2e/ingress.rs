@@ -25,8 +25,11 @@ pub fn ingresses_and_gateways_route(cluster: &mut Cluster) -> Result<()> {
     passwords_are_followed(cluster)?;
     certificates_are_followed(cluster)?;
     a_gateway_routes(cluster)?;
+    the_class_nginx_is_served(cluster)?;
     cluster.kubectl_ok(&["patch", "ingress/hello", "-p", r#"{"spec":{"ingressClassName":"other"}}"#])?;
     shows(cluster, "ingress/hello", ADDRESSES, "")?;
+    let is_told = |events: &str| events.contains("there is no IngressClass other");
+    cluster.kubectl_until("the missing class is told", RUNNING, &["get", "events"], is_told)?;
     eventually("the ports close", RUNNING, || ports_are_closed(cluster))?;
     kubectl(cluster, "delete ingress/hello").map(drop)
 }
@@ -86,6 +89,16 @@ fn certificates_are_followed(cluster: &Cluster) -> Result<()> {
         kubectl(cluster, "delete secret/hello")?;
     }
     Ok(())
+}
+
+/// The Secret is gone by now, so HTTPS has the default certificate.
+fn the_class_nginx_is_served(cluster: &Cluster) -> Result<()> {
+    cluster.kubectl_ok(&["patch", "ingress/hello", "-p", r#"{"spec":{"ingressClassName":"nginx"}}"#])?;
+    eventually("HTTP is redirected to HTTPS", RUNNING, || {
+        let answer = curl(cluster, &["-kL", "-w", "%{url_effective}", "http://hello.example/"])?;
+        ensure!(answer.starts_with("hello from") && answer.ends_with("https://hello.example/"), "{answer}");
+        Ok(())
+    })
 }
 
 fn a_gateway_routes(cluster: &Cluster) -> Result<()> {

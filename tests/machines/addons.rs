@@ -111,6 +111,7 @@ fn default_ingress(m1: &Machine) -> Result<()> {
          spec: { controller: k8s.io/ingress-nginx }",
     )?;
     m1.kubectl_says(line, r#"is-default-class":"false""#)?;
+    m1.kubectl_says(line, r#"stands-in-for":"traefik""#)?;
     ensure!(!m1.kubectl(line)?.contains("yields"), "it would override the administrator's next choice");
     Ok(())
 }

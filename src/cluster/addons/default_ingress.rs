@@ -1,8 +1,14 @@
-//! Makes the IngressClass `balsa` stop being the default when another ingress controller is installed.
+//! Makes the IngressClass `balsa` give way when another ingress controller is installed: it stops being the default, and
+//! stops standing in for that controller's class.
+//!
+//! Both changes last. Otherwise, uninstalling that controller would publish its Ingresses without its settings.
+
+use std::sync::Arc;
 
 use anyhow::Result;
 use balsa_client::{Client, ListOptions, Reflector, Scope};
-use balsa_ingress::{CONTROLLER, IS_DEFAULT_CLASS};
+use balsa_ingress::IS_DEFAULT_CLASS;
+use balsa_ingress::ingress_class::{STANDS_IN_FOR, is_installed, is_own, stand_ins};
 use k8s_openapi::api::networking::v1::IngressClass;
 use tokio_util::sync::CancellationToken;
 
@@ -16,7 +22,7 @@ pub(super) async fn run(api: &Client) {
     let (classes, mut events) = (reflector.store(), reflector.subscribe());
     tokio::join!(reflector.run(CancellationToken::new()), async {
         while events.recv().await.is_some() {
-            if classes.len() > 1 && classes.list().iter().any(|class| yields(class)) {
+            if !changes(&classes.list()).is_empty() {
                 until_done("the default IngressClass", || step_aside(api)).await;
             }
         }
@@ -25,26 +31,66 @@ pub(super) async fn run(api: &Client) {
 
 async fn step_aside(api: &Client) -> Result<()> {
     let classes = api.list::<IngressClass>("", &ListOptions::default()).await?.items;
-    if classes.iter().all(is_ours) {
-        return Ok(());
-    }
-    for mut class in classes.into_iter().filter(yields) {
-        let annotations = class.metadata.annotations.get_or_insert_default();
-        annotations.remove(YIELDS);
-        annotations.insert(IS_DEFAULT_CLASS.to_owned(), false.to_string());
+    for class in changes(&classes.into_iter().map(Arc::new).collect::<Vec<_>>()) {
         api.update(&class).await?;
         tracing::warn!(
-            "another ingress controller is installed, so the class balsa is no longer the default"
+            "another ingress controller is installed, so the class balsa gives way: see its annotations"
         );
     }
     Ok(())
 }
 
-fn is_ours(class: &IngressClass) -> bool {
-    class.spec.as_ref().is_some_and(|spec| spec.controller.as_deref() == Some(CONTROLLER))
+/// Our classes that must change, in their new form.
+fn changes(classes: &[Arc<IngressClass>]) -> Vec<IngressClass> {
+    let has_other = !classes.iter().all(|class| is_own(class));
+    let change = |old: &Arc<IngressClass>| {
+        let mut new = IngressClass::clone(old);
+        let annotations = new.metadata.annotations.as_mut()?;
+        if has_other && annotations.get(YIELDS).is_some_and(|value| value == "true") {
+            annotations.remove(YIELDS);
+            annotations.insert(IS_DEFAULT_CLASS.to_owned(), false.to_string());
+        }
+        let (taken, kept): (Vec<&str>, Vec<&str>) =
+            stand_ins(old).into_iter().partition(|name| is_installed(classes, name));
+        if !taken.is_empty() {
+            annotations.insert(STANDS_IN_FOR.to_owned(), kept.join(","));
+        }
+        (new != **old).then_some(new)
+    };
+    classes.iter().filter(|class| is_own(class)).filter_map(change).collect()
 }
 
-fn yields(class: &IngressClass) -> bool {
-    let mark = class.metadata.annotations.as_ref().and_then(|all| all.get(YIELDS));
-    is_ours(class) && mark.is_some_and(|value| value == "true")
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn class(name: &str, controller: &str, annotations: Value) -> Arc<IngressClass> {
+        let metadata = json!({ "name": name, "annotations": annotations });
+        serde_json::from_value(json!({ "metadata": metadata, "spec": { "controller": controller } }))
+            .map(Arc::new)
+            .unwrap()
+    }
+
+    #[test]
+    fn our_class_gives_up_what_another_controller_takes() {
+        let marks = json!({ IS_DEFAULT_CLASS: "true", YIELDS: "true", STANDS_IN_FOR: "nginx,traefik" });
+        let ours = class("balsa", balsa_ingress::CONTROLLER, marks.clone());
+        assert!(changes(&[ours.clone(), class("nginx", balsa_ingress::CONTROLLER, json!({}))]).is_empty());
+        for (name, controller, kept) in [
+            ("nginx", "example.com/proxy", "traefik"),
+            ("internal", "k8s.io/ingress-nginx", "traefik"),
+            ("my-release", "traefik.io/ingress-controller", "nginx"),
+            ("kong", "ingress-controllers.konghq.com/kong", "nginx,traefik"),
+        ] {
+            let other = class(name, controller, marks.clone());
+            let [changed] = changes(&[ours.clone(), other.clone()]).try_into().unwrap();
+            assert_eq!(
+                json!(changed.metadata.annotations),
+                json!({ IS_DEFAULT_CLASS: "false", STANDS_IN_FOR: kept })
+            );
+            assert!(changes(&[Arc::new(changed), other]).is_empty());
+        }
+    }
 }

@@ -3,6 +3,7 @@
 use anyhow::{Context, Result};
 use balsa_client::shared_codecs::from_value;
 use balsa_client::{Client, ListOptions, ObjectRef, Resource};
+use balsa_ingress::ingress_class::STANDS_IN_FOR;
 use balsa_ingress::{CONTROLLER, IS_DEFAULT_CLASS, LEASE, LEASE_NAMESPACE};
 use k8s_openapi::api::networking::v1::{Ingress, IngressClass};
 use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, Role, RoleBinding};
@@ -13,6 +14,8 @@ use crate::cluster::machines::leaves::INGRESS_IDENTITY;
 use crate::cluster::service::discovery::{apply, binding};
 
 const CLASS: &str = "balsa";
+/// The classes that manifests for k3s and ingress-nginx name.
+const STAND_INS: &str = "nginx,traefik";
 const GATEWAY: &str = "gateway.networking.k8s.io";
 const READ: &[&str] = &["list", "watch"];
 const WRITE: &[&str] = &["create", "update", "delete"];
@@ -57,6 +60,7 @@ async fn grant<R: Resource, B: Resource>(api: &Client, namespace: &str, rules: &
 }
 
 /// Any class or Ingress is a sign of another controller, which keeps the Ingresses that name no class.
+/// An existing class is never changed, so an upgrade does not begin to serve Ingresses of other classes.
 async fn create_class(api: &Client) -> Result<()> {
     let all = ListOptions::default();
     let classes = api.list::<IngressClass>("", &all).await?.items;
@@ -64,13 +68,16 @@ async fn create_class(api: &Client) -> Result<()> {
         return Ok(());
     }
     let is_default = classes.is_empty() && api.list::<Ingress>("", &all).await?.items.is_empty();
-    let class = json!({
+    let mut class = json!({
         "metadata": {
             "name": CLASS,
             "annotations": { IS_DEFAULT_CLASS: is_default.to_string(), YIELDS: is_default.to_string() },
         },
         "spec": { "controller": CONTROLLER },
     });
+    if is_default {
+        class["metadata"]["annotations"][STANDS_IN_FOR] = json!(STAND_INS);
+    }
     api.create(&from_value::<IngressClass>(class)?).await?;
     Ok(())
 }
