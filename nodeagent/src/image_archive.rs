@@ -41,12 +41,51 @@ pub fn run(args: ImageArchiveArgs) -> Result<(), Error> {
     if let Some(folder) = args.output.parent() {
         std::fs::create_dir_all(folder).map_err(create)?;
     }
-    // Renamed into place: a start that looks at the folder now must not see half of it.
-    let partial = args.output.with_extension("partial");
-    atomic_file::write_via(&partial, &args.output, &archive.tar, atomic_file::PUBLIC).map_err(create)
+    write(&args.output, &archive.tar).map_err(create)
+}
+
+/// A file is renamed into place, because a start that looks at the folder must not see half of it.
+/// A rename would replace a device, a FIFO or a link, such as `/dev/null` or `/dev/stdout`, so those are written to.
+#[expect(clippy::disallowed_methods, reason = "it is a subcommand that serves nothing")]
+fn write(path: &Path, content: &[u8]) -> std::io::Result<()> {
+    match path.symlink_metadata() {
+        Ok(found) if !found.is_file() => std::fs::write(path, content),
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error),
+        _ => atomic_file::write(path, content, atomic_file::PUBLIC),
+    }
 }
 
 fn applets(busybox: &Path) -> std::io::Result<Vec<String>> {
     let listed = Command::new(busybox).arg("--list").output()?;
     Ok(String::from_utf8_lossy(&listed.stdout).lines().map(|line| line.trim().to_owned()).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::io::Read;
+    use std::os::unix::fs::{OpenOptionsExt, symlink};
+
+    use super::*;
+
+    #[test]
+    fn only_a_regular_file_is_replaced() {
+        let folder = tempfile::tempdir().unwrap();
+        let [file, neighbour, link, fifo] =
+            ["a.tar", "a.partial", "link", "fifo"].map(|it| folder.path().join(it));
+        fs::write(&neighbour, "theirs").unwrap();
+        symlink(&file, &link).unwrap();
+        nix::unistd::mkfifo(&fifo, nix::sys::stat::Mode::S_IRWXU).unwrap();
+        let flags = nix::fcntl::OFlag::O_NONBLOCK.bits();
+        let mut reader = fs::File::options().read(true).custom_flags(flags).open(&fifo).unwrap();
+        for (path, content) in [(&file, "new"), (&file, "newer"), (&link, "linked"), (&fifo, "piped")] {
+            write(path, content.as_bytes()).unwrap();
+        }
+        write(folder.path(), b"").unwrap_err();
+        let mut piped = String::new();
+        reader.read_to_string(&mut piped).unwrap();
+        assert_eq!(piped, "piped");
+        assert_eq!([file, neighbour].map(|path| fs::read_to_string(path).unwrap()), ["linked", "theirs"]);
+        assert!(link.is_symlink());
+    }
 }
