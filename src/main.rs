@@ -54,7 +54,7 @@ enum Verb {
     /// List, drain and remove machines.
     #[command(subcommand)]
     Node(node::Verb),
-    /// Import image archives into this node, and list its images.
+    /// Import, list and remove the images of this node.
     Image(image::Args),
     /// Upgrade this machine, or all machines one by one, to this binary. Containers keep running.
     Upgrade(upgrade::Args),

@@ -2,6 +2,7 @@
 
 pub(crate) mod calls;
 pub(crate) mod config;
+mod importer;
 
 pub use balsa_network::{announce, dns, dual_stack, pod_network as network, policy, proxy};
 

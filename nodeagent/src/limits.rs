@@ -32,6 +32,13 @@ pub const CONTAINERD_BACKOFF: (Duration, Duration) = (Duration::from_millis(200)
 pub const IMPORT_VISIBLE: Duration = Duration::from_secs(10);
 /// The index of an image archive, which has some hundred bytes for each image.
 pub(crate) const IMAGE_INDEX_BYTES: u64 = 16 << 20;
+/// The files in an image archive. Docker's format has four for each layer.
+pub(crate) const IMAGE_ARCHIVE_FILES: usize = 200_000;
+/// The manifests that an image archive lists, for all its images and platforms.
+pub(crate) const IMAGE_ARCHIVE_MANIFESTS: usize = 20_000;
+/// The mistakes in the runtime's files that a machine reports. Together they take a fifth of a report's 32 KiB.
+pub(crate) const FILE_PROBLEMS: usize = 8;
+pub(crate) const FILE_PROBLEM_BYTES: usize = 800;
 /// Unix socket paths must fit `sockaddr_un.sun_path` (108 bytes with the NUL); `.ttrpc` is appended by containerd.
 pub const SOCKET_PATH_BYTES: usize = 108 - 1 - ".ttrpc".len();
 /// containerd's own log file is started anew beyond this size.

@@ -1,17 +1,16 @@
-//! `balsa image` imports image archives into the running node of this machine, and lists its images.
+//! `balsa image` imports, lists and removes the images of the running node of this machine.
 
 #![expect(clippy::disallowed_methods, reason = "a command: no server shares its threads")]
 
 use std::fs::File;
-use std::io::{self, Read, Write};
+use std::io::{self, Write};
 use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
 use balsa_nodeagent::runtime::carried::Importer;
 use balsa_nodeagent::runtime::cri::Cri;
-use balsa_nodeagent::runtime::{Runtime, containerd};
-use flate2::read::MultiGzDecoder;
+use balsa_nodeagent::runtime::{Runtime, containerd, image_removal};
 
 use crate::cli::table;
 use crate::cluster::machines::State;
@@ -32,25 +31,50 @@ pub struct Args {
 enum Verb {
     /// Load image archives into this node, and print the names of their images.
     Import {
-        /// Docker or OCI archives, as tar or tar.gz. `-` reads standard input.
+        /// Docker or OCI archives, plain or compressed with gzip or zstd. `-` reads standard input.
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
     },
     /// List the images of this node.
     List,
+    /// Remove images from this node. An image with several names is deleted with the last of them.
+    Remove {
+        /// Names or ids, as `balsa image list` shows them.
+        #[arg(required = true, value_name = "IMAGE")]
+        images: Vec<String>,
+    },
 }
 
 pub async fn run(args: Args) -> Result<()> {
     let layout = Layout::under(&args.data_dir)?;
     let socket = running_runtime(&layout).await?;
-    let Verb::Import { files } = args.verb else { return list(&socket).await };
-    let importer = Importer::connect(&socket)
+    match args.verb {
+        Verb::Import { files } => import(&socket, &files, &layout).await,
+        Verb::List => list(&socket).await,
+        Verb::Remove { images } => {
+            image_removal::remove(&socket, &images).await?;
+            images.iter().for_each(|image| println!("removed {image}"));
+            Ok(())
+        }
+    }
+}
+
+async fn import(socket: &Path, files: &[PathBuf], layout: &Layout) -> Result<()> {
+    let importer = Importer::connect(socket)
         .await?
         .context("this node's runtime is not containerd: import the image with that runtime's own tools")?;
+    // A mistyped path stops the command before the first import.
+    for path in files.iter().filter(|path| *path != "-") {
+        path.metadata().with_context(|| format!("read {}", path.display()))?;
+    }
     for path in files {
-        let tar = open(&path, &layout).with_context(|| format!("read {}", path.display()))?;
-        for name in importer.import_archive(tar, &path).await? {
+        let input = open(path).with_context(|| format!("read {}", path.display()))?;
+        let imported = importer.import(input, path, &layout.node_dir()).await?;
+        for name in imported.names {
             println!("imported {name}");
+        }
+        for reason in imported.skipped {
+            eprintln!("balsa: warning: an image of {} is skipped: {reason}", path.display());
         }
     }
     Ok(())
@@ -69,33 +93,8 @@ async fn running_runtime(layout: &Layout) -> Result<PathBuf> {
     bail!("this node's container runtime does not answer: start the machine with balsa up")
 }
 
-/// The importer needs a plain tar in which it can seek. Any other input is copied to a file without a name.
-fn open(path: &Path, layout: &Layout) -> Result<File> {
-    let file = if path == "-" { io::stdin().as_fd().try_clone_to_owned()?.into() } else { File::open(path)? };
-    let mut magic = Vec::new();
-    (&file).take(4).read_to_end(&mut magic)?;
-    let whole = magic.as_slice().chain(&file);
-    match magic[..] {
-        [0x1f, 0x8b, ..] => spool(MultiGzDecoder::new(whole), layout),
-        [0x28, 0xb5, 0x2f, 0xfd] | [0xfd, b'7', b'z', b'X'] | [b'B', b'Z', b'h', _] => {
-            bail!("only gzip is supported: decompress it, as in zstdcat FILE | balsa image import -")
-        }
-        _ if file.metadata()?.is_file() => Ok(file),
-        _ => spool(whole, layout),
-    }
-}
-
-/// The store may share the disk, and the import needs room for the layers and their files too.
-fn spool(input: impl Read, layout: &Layout) -> Result<File> {
-    let mut copy = tempfile::tempfile_in(layout.node_dir())?;
-    let disk = nix::sys::statvfs::fstatvfs(&copy)?;
-    let limit = disk.blocks_available() * disk.fragment_size() / 3;
-    ensure!(
-        io::copy(&mut input.take(limit), &mut copy)? < limit,
-        "the disk of {} needs three times the archive's size free: make room",
-        layout.node_dir().display()
-    );
-    Ok(copy)
+fn open(path: &Path) -> io::Result<File> {
+    if path == "-" { Ok(io::stdin().as_fd().try_clone_to_owned()?.into()) } else { File::open(path) }
 }
 
 async fn list(socket: &Path) -> Result<()> {

@@ -124,12 +124,17 @@ fn layer(entries: &[Entry]) -> io::Result<Vec<u8>> {
     tar.into_inner()
 }
 
-fn file<W: Write>(tar: &mut tar::Builder<W>, path: &str, mode: u32, content: &[u8]) -> io::Result<()> {
+pub(super) fn file<W: Write>(
+    tar: &mut tar::Builder<W>,
+    path: &str,
+    mode: u32,
+    content: &[u8],
+) -> io::Result<()> {
     let mut header = header(tar::EntryType::Regular, mode, content.len() as u64);
     tar.append_data(&mut header, path, content)
 }
 
-fn header(kind: tar::EntryType, mode: u32, size: u64) -> tar::Header {
+pub(super) fn header(kind: tar::EntryType, mode: u32, size: u64) -> tar::Header {
     let mut header = tar::Header::new_gnu();
     header.set_entry_type(kind);
     header.set_mode(mode);

@@ -3,10 +3,9 @@
 use std::path::Path;
 
 use balsa_wire::cri::FilesystemUsage;
-use tokio::process::Command;
 use tonic::Code;
 
-use super::{Error, Result};
+use super::{Error, Result, ctr};
 use crate::command;
 
 const VERB: &str = "MountImage";
@@ -30,12 +29,8 @@ impl<'a> ImageMounts<'a> {
     }
 
     async fn ctr(&self, arguments: [&str; 4], target: &Path) -> Result<()> {
-        let mut ctr = Command::new("ctr");
-        ctr.arg("--address")
-            .arg(self.socket)
-            .args(["--namespace", "k8s.io", "images"])
-            .args(arguments)
-            .arg(target);
+        let mut ctr = ctr::images(self.socket);
+        ctr.args(arguments).arg(target);
         command::run(&mut ctr).await.map_err(|error| {
             let is_missing = error.kind() == std::io::ErrorKind::NotFound;
             Error::new(VERB, if is_missing { Code::Unimplemented } else { Code::Unknown }, error.to_string())

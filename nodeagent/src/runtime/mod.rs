@@ -11,6 +11,7 @@
 //! | [`archive`] | image archives made here: one layer, one static program |
 //! | [`network_namespace`] | namespaces that a runtime cannot remove |
 //! | [`carried`] | images that come with us: the sandbox image, and archives in a folder |
+//! | [`image_removal`] | `balsa image remove` |
 //!
 //! Contract: verbs are idempotent where CRI says so (stop and remove of something unknown succeed). A verb that the
 //! runtime does not have answers [`Error::is_unimplemented`]. All times are nanoseconds since the epoch, as on the wire.
@@ -22,14 +23,20 @@ mod checkpoint;
 mod configuration;
 pub mod containerd;
 pub mod cri;
+mod ctr;
 pub mod fake;
 pub mod features;
 mod handlers;
 mod image_mount;
+mod image_name;
+#[doc(hidden)]
+pub mod image_removal;
 pub mod log_line;
 mod metered;
 mod network_namespace;
+mod operator_file;
 pub(crate) mod registries;
+mod rejection;
 pub mod shims;
 pub(crate) mod state_dir;
 mod task_events;
