@@ -108,7 +108,7 @@ async fn start_runtime(choice: &RuntimeChoice) -> Result<(Option<Containerd>, Ar
             Ok((None, Arc::new(cri)))
         }
         RuntimeChoice::Supervised(config) => {
-            let registries = Registries::open(config.clone()).await?;
+            let registries = Registries::open(config.clone()).await;
             let containerd = Containerd::start(config.clone()).await?;
             let cri = Cri::new(&containerd.socket()).with_registries(registries);
             Ok((Some(containerd), Arc::new(cri)))

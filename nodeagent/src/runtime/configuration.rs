@@ -4,18 +4,16 @@
 //! version 2 of the format and skip keys that they do not know. Version 3 is written only if the operator's files use it.
 //! containerd's own `imports` is of no use here, because before 2.0 an imported file replaces a plugin's whole table.
 
-#![expect(clippy::disallowed_methods, reason = "its functions run at start-up")]
-
 use std::io;
-use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
+use super::additions::{self, merge};
 use super::carried::PAUSE_IMAGE;
 use super::containerd::{Config, Error};
 use super::{handlers, registries};
-use crate::{cgroup, limits};
+use crate::cgroup;
 
 const CRI: &str = "io.containerd.grpc.v1.cri";
 /// Version 3 moves most of [`CRI`] into these two.
@@ -35,18 +33,10 @@ const DISABLED_PLUGINS: [&str; 8] = [
     "io.containerd.monitor.container.v1.restart",
 ];
 
-/// The agent finds containerd and cleans up after it by these keys.
-const RESERVED: [&str; 3] = ["/root", "/state", "/grpc/address"];
-
-pub fn text(config: &Config, snapshotter: &str) -> Result<String, Error> {
-    let folder = config.folder.with_file_name("conf.d");
-    let mut additions = json!({});
-    for path in files(&folder).map_err(|source| Error::Addition { path: folder.clone(), source })? {
-        let addition = read(&path).and_then(|addition| check(addition, &additions["version"]));
-        merge(&mut additions, addition.map_err(|source| Error::Addition { path, source })?);
-    }
+pub fn text(config: &Config, snapshotter: &str, additions: &Value) -> Result<String, Error> {
+    let folder = additions::folder(config);
     let mut all = own(config, snapshotter, additions["version"].as_u64().unwrap_or(2));
-    merge(&mut all, additions);
+    merge(&mut all, additions.clone());
     let head = format!(
         "# Written by balsa at every start. Put your own settings into {folder:?}.\n{}",
         proxy_line()
@@ -70,9 +60,7 @@ fn own(config: &Config, snapshotter: &str, version: u64) -> Value {
         // The default path may belong to another containerd on this machine.
         "io.containerd.nri.v1.nri": { "socket_path": below("nri.sock") },
     });
-    let certs = config.folder.with_file_name("certs.d");
-    let hosts = format!("{}:{}:/etc/containerd/certs.d", below(registries::HOSTS_DIR), certs.display());
-    let registry = json!({ "config_path": hosts });
+    let registry = json!({ "config_path": registries::config_path(config) });
     let (runtime_plugin, images) = if version == 2 {
         let containerd = json!({ "snapshotter": snapshotter });
         (
@@ -114,48 +102,6 @@ fn runtime(config: &Config) -> Value {
     })
 }
 
-fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
-    let entries = match std::fs::read_dir(folder) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        entries => entries?,
-    };
-    let mut files = entries.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
-    files.retain(|path| path.extension().is_some_and(|it| it == "toml"));
-    files.sort();
-    Ok(files)
-}
-
-fn read(path: &Path) -> io::Result<Value> {
-    if path.metadata()?.len() > limits::CONFIG_FILE_BYTES {
-        return Err(io::Error::other(format!("it is larger than {} bytes", limits::CONFIG_FILE_BYTES)));
-    }
-    toml::from_str(&std::fs::read_to_string(path)?).map_err(io::Error::other)
-}
-
-fn check(addition: Value, earlier_version: &Value) -> io::Result<Value> {
-    let version = &addition["version"];
-    let problem = if !matches!(version.as_u64(), Some(2 | 3)) {
-        "it must begin with `version = 2`, or with `version = 3` for the format of containerd 2".to_owned()
-    } else if !earlier_version.is_null() && version != earlier_version {
-        format!("it has version {version}, but the files before it have version {earlier_version}")
-    } else if let Some(key) = RESERVED.iter().find(|key| addition.pointer(key).is_some()) {
-        format!("it sets `{}`, which follows from --root-dir", key[1..].replace('/', "."))
-    } else {
-        return Ok(addition);
-    };
-    Err(io::Error::other(problem))
-}
-
-/// Tables are merged key by key. Any other value replaces the old one, also a list.
-fn merge(old: &mut Value, new: Value) {
-    match (old, new) {
-        (Value::Object(old), Value::Object(new)) => {
-            new.into_iter().for_each(|(key, value)| merge(old.entry(key).or_insert(Value::Null), value));
-        }
-        (old, new) => *old = new,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -166,7 +112,8 @@ mod tests {
         for (number, addition) in additions.iter().enumerate() {
             std::fs::write(folder.path().join(format!("conf.d/{number}.toml")), addition).unwrap();
         }
-        Ok(toml::from_str(&text(&Config::under(folder.path()), "native")?).unwrap())
+        let config = Config::under(folder.path());
+        Ok(toml::from_str(&text(&config, "native", &additions::read(&config)?)?).unwrap())
     }
 
     #[test]
@@ -188,10 +135,12 @@ mod tests {
     #[test]
     fn only_a_missing_folder_counts_as_empty() {
         let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("conf.d");
-        assert!(files(&path).unwrap().is_empty());
-        std::fs::write(&path, "").unwrap();
-        assert!(files(&path).is_err());
+        let config = Config::under(folder.path());
+        assert!(additions::files(&config).unwrap().is_empty());
+        std::os::unix::fs::symlink("unmounted", folder.path().join("conf.d")).unwrap();
+        assert!(additions::files(&config).is_err());
+        std::fs::write(folder.path().join("unmounted"), "").unwrap();
+        assert!(additions::files(&config).is_err());
     }
 
     #[test]

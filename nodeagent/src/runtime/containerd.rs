@@ -19,6 +19,7 @@ use std::time::Duration;
 pub use balsa_network::pod_network::cni::folders::cni_bin_dir;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use serde_json::Value;
 use tokio::net::UnixStream;
 use tokio::net::unix::pipe;
 use tokio::process::{Child, Command};
@@ -26,10 +27,11 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
-use super::carried::Importer;
+use super::carried::{self, Importer};
 use super::cri::Cri;
+use super::rejection::{self, Rejection};
 use super::state_dir::StateDir;
-use super::{Runtime, configuration};
+use super::{Runtime, additions, configuration};
 pub use crate::error::runtime::ContainerdError as Error;
 use crate::host::mounts;
 use crate::remove_tree::remove_tree;
@@ -42,7 +44,7 @@ pub struct Config {
     /// CNI configuration is read from here; whoever sets up the pod network writes it.
     pub cni_conf_dir: PathBuf,
     pub cni_bin_dir: PathBuf,
-    /// `*.tar` here are imported at start.
+    /// The image archives here are imported at start.
     pub images_dir: PathBuf,
     pub cgroup_driver: cgroup::Driver,
 }
@@ -105,27 +107,70 @@ impl Containerd {
         if config.socket().as_os_str().len() > limits::SOCKET_PATH_BYTES {
             return Err(Error::SocketPathTooLong { path: config.socket() });
         }
-        let old = tokio::fs::read(config.config_file()).await.ok();
         let prepared = config.clone();
         let snapshotter = blocking::run(move || prepare(&prepared)).await?;
+        let (containerd, rejection) = Self::launch_with_additions(config, snapshotter).await?;
+        let importer = Importer::new(&containerd.config.socket(), snapshotter);
+        importer.ensure_pause().await?;
+        let archives = carried::folder::import(&importer, &containerd.config.images_dir).await;
+        let rejections = rejection.into_iter().chain(archives.rejections).collect();
+        let folder = containerd.config.folder.clone();
+        blocking::run(move || rejection::save(&folder, rejections)).await;
+        Ok(containerd)
+    }
+
+    /// Falls back to the last working settings if `conf.d` has a mistake, or if containerd does not start with it.
+    async fn launch_with_additions(
+        config: Config,
+        snapshotter: &'static str,
+    ) -> Result<(Self, Option<Rejection>), Error> {
+        let owned = config.clone();
+        let (wanted, accepted) =
+            blocking::run(move || (additions::read(&owned), additions::accepted(&owned))).await;
+        let wanted = wanted.unwrap_or_else(|error| {
+            warn!(error = &error as &dyn std::error::Error, "containerd keeps its last working settings");
+            accepted.clone()
+        });
+        if wanted == accepted {
+            return Ok((Self::launch(&config, snapshotter, wanted).await?, None));
+        }
+        match Self::launch(&config, snapshotter, wanted.clone()).await {
+            Ok(containerd) => {
+                blocking::run(move || additions::accept(&config, &wanted)).await;
+                Ok((containerd, None))
+            }
+            Err(error @ (Error::Ended { .. } | Error::NotReady { .. } | Error::Addition { .. })) => {
+                let containerd = Self::launch(&config, snapshotter, accepted).await?;
+                let message = format!(
+                    "containerd keeps its last working settings; correct the files in {}, and restart Balsa: {error}",
+                    additions::folder(&config).display()
+                );
+                warn!("{message}");
+                let reject = move || Rejection::of(&additions::files(&config).unwrap_or_default(), message);
+                Ok((containerd, Some(blocking::run(reject).await)))
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn launch(config: &Config, snapshotter: &'static str, additions: Value) -> Result<Self, Error> {
+        let old = tokio::fs::read(config.config_file()).await.ok();
+        let owned = config.clone();
+        blocking::run(move || write_config(&owned, snapshotter, &additions)).await?;
         let is_changed = old != tokio::fs::read(config.config_file()).await.ok();
-        let process = match adopt(&config).await {
+        let process = match adopt(config).await {
             // containerd reads its configuration only when it starts.
             Some(pid) if is_changed => {
                 Self { config: config.clone(), process: Process::Adopted(pid), snapshotter }.stop().await;
-                Process::Child(spawn(&config).await?)
+                Process::Child(spawn(config).await?)
             }
             Some(pid) => {
                 info!(pid = pid.as_raw(), "containerd of an earlier start adopted");
                 Process::Adopted(pid)
             }
-            None => Process::Child(spawn(&config).await?),
+            None => Process::Child(spawn(config).await?),
         };
-        let containerd = Self { config, process, snapshotter };
-        let importer = Importer::new(&containerd.config.socket(), snapshotter);
-        importer.ensure_pause().await?;
-        importer.import_folder(&containerd.config.images_dir).await?;
-        Ok(containerd)
+        Ok(Self { config: config.clone(), process, snapshotter })
     }
 
     pub fn socket(&self) -> PathBuf {
@@ -209,22 +254,28 @@ impl Process {
     }
 }
 
-/// Folders and configuration. Answers the snapshotter.
+/// Creates the folders, and returns the snapshotter.
 #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
 fn prepare(config: &Config) -> Result<&'static str, Error> {
-    for path in [&config.folder, &config.cni_conf_dir, &config.images_dir] {
+    for path in [&config.folder, &config.cni_conf_dir] {
         std::fs::create_dir_all(path).map_err(|source| Error::Prepare { path: path.clone(), source })?;
     }
-    let snapshotter = if overlay_works(&config.folder) { "overlayfs" } else { "native" };
+    if let Err(error) = std::fs::create_dir_all(&config.images_dir) {
+        warn!(folder = %config.images_dir.display(), %error, "the folder for image archives cannot be created");
+    }
+    Ok(if overlay_works(&config.folder) { "overlayfs" } else { "native" })
+}
+
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
+fn write_config(config: &Config, snapshotter: &str, additions: &Value) -> Result<(), Error> {
     let path = config.config_file();
-    let text = configuration::text(config, snapshotter)?;
+    let text = configuration::text(config, snapshotter, additions)?;
     let written = File::create(&path).and_then(|mut file| {
         // The operator's settings may hold the password of a registry.
         file.set_permissions(PermissionsExt::from_mode(0o600))?;
         file.write_all(text.as_bytes())
     });
-    written.map_err(|source| Error::Prepare { path, source })?;
-    Ok(snapshotter)
+    written.map_err(|source| Error::Prepare { path, source })
 }
 
 /// Mounting is the only sure test: overlayfs refuses some file systems below it.

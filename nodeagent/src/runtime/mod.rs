@@ -7,6 +7,8 @@
 //! | [`containerd`] | containerd as a supervised child, with its own root, state and socket |
 //! | [`configuration`], [`handlers`] | its `config.toml`, and the runtimes that a RuntimeClass can name |
 //! | [`registries`] | mirrors, CAs and credentials from `registries.yaml` |
+//! | [`additions`] | the operator's settings in `conf.d` |
+//! | [`review`], [`rejection`] | mistakes in the operator's files, for `balsa status` |
 //! | [`task_events`] | events of containerd 1.x |
 //! | [`archive`] | image archives made here: one layer, one static program |
 //! | [`network_namespace`] | namespaces that a runtime cannot remove |
@@ -16,6 +18,7 @@
 //! Contract: verbs are idempotent where CRI says so (stop and remove of something unknown succeed). A verb that the
 //! runtime does not have answers [`Error::is_unimplemented`]. All times are nanoseconds since the epoch, as on the wire.
 
+mod additions;
 pub mod archive;
 pub mod carried;
 mod cdi;
@@ -37,6 +40,8 @@ mod network_namespace;
 mod operator_file;
 pub(crate) mod registries;
 mod rejection;
+#[doc(hidden)]
+pub mod review;
 pub mod shims;
 pub(crate) mod state_dir;
 mod task_events;

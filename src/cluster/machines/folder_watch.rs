@@ -30,9 +30,18 @@ impl FolderWatch {
 
     /// Loses no change if it is cancelled.
     pub async fn changed(&mut self) {
+        self.wait(LONGEST_PAUSE).await;
+    }
+
+    /// Like [`Self::changed`] without its timer, for a caller that also watches the folders to which its links lead.
+    pub async fn next_event(&mut self) {
+        self.wait(Duration::MAX).await;
+    }
+
+    async fn wait(&mut self, longest: Duration) {
         let Some(events) = &mut self.events else { return sleep(UNWATCHED_PAUSE).await };
         sleep(LEAST_PAUSE).await;
-        timeout(LONGEST_PAUSE, events.next()).await.ok();
+        timeout(longest, events.next()).await.ok();
         while let Some(Some(Ok(_))) = events.next().now_or_never() {}
         self.arm();
     }

@@ -49,6 +49,7 @@ fn spawn_all(context: &DutyContext, view: watch::Sender<View>) -> JoinSet<Result
     duties.spawn_boxed(crate::machine::vip::run(context.clone()));
     duties.spawn_boxed(crate::cluster::addons::foreign_cni::duty(context.clone()));
     duties.spawn_boxed(super::preflight::firewall::duty(context.clone()));
+    duties.spawn_boxed(super::runtime_files::duty(context.clone()));
     duties.spawn_boxed(crate::backup::schedule::run(context.clone()));
     duties.spawn_boxed(crate::backup::after_restore::fence::run(context.clone()));
     duties.spawn_boxed(crate::backup::after_restore::endpoint::run(context.clone()));

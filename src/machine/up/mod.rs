@@ -23,6 +23,7 @@ pub mod node_process;
 pub mod parts;
 pub mod preflight;
 mod role_label;
+mod runtime_files;
 #[cfg(test)]
 mod settings_test;
 mod shared_config;

@@ -11,11 +11,24 @@ use toml::Value;
 
 use super::endpoint::{ANY, Endpoint};
 use super::file::{File, Tls};
+use super::operator_hosts::{self, DEFAULT, OperatorHosts};
 use crate::regular_file;
 use crate::remove_tree::remove_tree;
+use crate::runtime::containerd::{Config, Error};
 
+/// Below containerd's folder. containerd takes the first root that has a folder for the registry, or a `_default`.
+/// So the wildcard needs a root of its own, behind the operator's.
+const FIRST_ROOT: &str = "hosts";
+const LAST_ROOT: &str = "hosts-default";
 /// containerd 1.6 ignores a file without this table.
 const NO_MIRRORS: &str = "[host]\n";
+
+/// The roots in which containerd looks for a registry's folder.
+pub fn config_path(config: &Config) -> String {
+    let [own, system] = operator_hosts::roots(config);
+    let roots = [config.folder.join(FIRST_ROOT), own, system, config.folder.join(LAST_ROOT)];
+    roots.map(|root| root.display().to_string()).join(":")
+}
 
 /// The texts by the name of their folder.
 pub fn plan(file: &File) -> BTreeMap<String, String> {
@@ -23,9 +36,9 @@ pub fn plan(file: &File) -> BTreeMap<String, String> {
     let mut texts = BTreeMap::new();
     for registry in file.mirrors.keys().chain(file.hosts.keys()) {
         let text = of_registry(file, registry);
-        // An empty file would only hide the operator's own in `certs.d`.
-        if has_default || text != NO_MIRRORS {
-            texts.insert(registry.replace(ANY, "_default"), text);
+        // An empty file keeps the wildcard away from its registry, but it must not hide the operator's own.
+        if text != NO_MIRRORS || (has_default && file.takes_wildcard(registry)) {
+            texts.insert(registry.replace(ANY, DEFAULT), text);
         }
     }
     for endpoint in file.mirrors.values().filter(|it| !it.rewrites.is_empty()).flat_map(|it| &it.endpoints) {
@@ -36,8 +49,22 @@ pub fn plan(file: &File) -> BTreeMap<String, String> {
     texts
 }
 
+pub fn install(
+    config: &Config,
+    mut texts: BTreeMap<String, String>,
+    operator: &OperatorHosts,
+) -> Result<(), Error> {
+    // In the last root, the operator's `_default` would hide the wildcard's mirrors.
+    let last = if operator.has_default() { None } else { texts.remove_entry(DEFAULT) };
+    for (root, texts) in [(LAST_ROOT, last.into_iter().collect()), (FIRST_ROOT, texts)] {
+        let path = config.folder.join(root);
+        write(&path, &texts).map_err(|source| Error::Prepare { path, source })?;
+    }
+    Ok(())
+}
+
 /// Makes `folder`, which only the agent writes, hold exactly these texts.
-pub fn write(folder: &Path, texts: &BTreeMap<String, String>) -> io::Result<()> {
+fn write(folder: &Path, texts: &BTreeMap<String, String>) -> io::Result<()> {
     for (name, text) in texts {
         let path = folder.join(name).join("hosts.toml");
         if !regular_file::has_content(&path, text.as_bytes()) {
@@ -63,12 +90,15 @@ fn of_registry(file: &File, registry: &str) -> String {
     let table = |endpoint: &Endpoint| {
         format!("[host.{}]\n{}", Value::from(endpoint.url()), of_endpoint(file, endpoint))
     };
-    let mirrors: String = file.endpoints(registry).into_iter().map(table).collect();
-    of_tls(file.tls(registry)) + if mirrors.is_empty() { NO_MIRRORS } else { &mirrors }
+    let mut endpoints = file.endpoints(registry);
+    // containerd ends with the registry itself anyway.
+    endpoints.pop_if(|last| last.is_default_of(registry));
+    let mirrors: String = endpoints.into_iter().map(table).collect();
+    of_tls(file.registry_tls(registry)) + if mirrors.is_empty() { NO_MIRRORS } else { &mirrors }
 }
 
 fn of_endpoint(file: &File, endpoint: &Endpoint) -> String {
-    let tls = of_tls(file.tls(&endpoint.host).filter(|_| endpoint.has_tls));
+    let tls = of_tls(file.endpoint_tls(&endpoint.host).filter(|_| endpoint.has_tls));
     format!("capabilities = [\"pull\", \"resolve\"]\noverride_path = true\n{tls}")
 }
 

@@ -3,34 +3,38 @@
 //! The file is read before each pull. Mirrors and TLS settings reach containerd as `hosts.toml` files. Credentials travel in
 //! the CRI call, each bound to its host, so they are never copied to disk. containerd cannot rewrite names: such an image is
 //! pulled under an alias of its mirror, and then renamed.
+//!
+//! A mistake in the file makes every pull fail, because a pull without it would bypass the mirrors. It stops nothing else.
 
 mod endpoint;
 mod file;
 mod hosts;
+mod operator_hosts;
 #[cfg(test)]
 mod registries_test;
 
-use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use balsa_base::causes::with_causes;
 use balsa_wire::cri::{AuthConfig, PodSandboxConfig};
-use tokio::process::Command;
 use tokio::sync::Mutex;
 use tonic::Code;
 use tracing::warn;
 
 use super::containerd::{self, Config};
 use super::cri::Cri;
-use super::{Error, Result, Runtime};
+use super::image_name::version;
+use super::{Error, Result, Runtime, ctr, operator_file};
 use crate::pod::registry_auth;
-use crate::{blocking, command, limits, regular_file};
+use crate::{blocking, command};
 use endpoint::default_host;
 use file::File;
+pub use hosts::config_path;
+use operator_hosts::OperatorHosts;
+pub use operator_hosts::roots as operator_roots;
 
-const MACHINE_FILE: &str = "/etc/balsa/registries.yaml";
-/// Below containerd's folder.
-pub const HOSTS_DIR: &str = "hosts";
+pub const MACHINE_FILE: &str = "/etc/balsa/registries.yaml";
 
 pub struct Registries {
     config: Config,
@@ -49,11 +53,13 @@ struct Attempt {
 }
 
 impl Registries {
-    /// Fails if the file is invalid.
-    pub async fn open(config: Config) -> std::result::Result<Self, containerd::Error> {
+    /// Writes the `hosts.toml` files at once, for the pulls that do not come from the agent.
+    pub async fn open(config: Config) -> Self {
         let registries = Self { config, writing: Arc::default(), renaming: Mutex::default() };
-        registries.load().await?;
-        Ok(registries)
+        if let Err(error) = registries.load(None).await {
+            warn!(error = &error as &dyn std::error::Error, "no image can be pulled");
+        }
+        registries
     }
 
     pub async fn pull(
@@ -63,10 +69,11 @@ impl Registries {
         of_pod: Option<AuthConfig>,
         sandbox: PodSandboxConfig,
     ) -> Result<String> {
-        // A pull without the file would bypass the mirrors. The cause is for the operator, not for the pod's owner.
-        let file = self.load().await.map_err(|error| {
-            warn!(error = &error as &dyn std::error::Error, "no image can be pulled");
-            failure("the node's registries.yaml cannot be used; the node's log has the cause")
+        let registry = registry_auth::repository(image).split('/').next().map(str::to_owned);
+        // The cause is for the operator, not for the pod's owner.
+        let file = self.load(registry).await.map_err(|error| {
+            warn!(error = &error as &dyn std::error::Error, image, "the image cannot be pulled");
+            failure("the node's registries.yaml or hosts.toml cannot be used; balsa status shows the cause")
         })?;
         let mut messages = Vec::new();
         for Attempt { alias, auth } in attempts(&file, image, of_pod) {
@@ -109,26 +116,55 @@ impl Registries {
     }
 
     async fn ctr(&self, arguments: &[&str]) -> Result<()> {
-        let mut ctr = Command::new("ctr");
-        ctr.arg("--address")
-            .arg(self.config.socket())
-            .args(["--namespace", "k8s.io", "images"])
-            .args(arguments);
-        command::run(&mut ctr).await.map_err(|error| failure(format!("rename the mirror's image: {error}")))
+        let renamed = command::run(ctr::images(&self.config.socket()).args(arguments)).await;
+        renamed.map_err(|error| failure(format!("rename the mirror's image: {error}")))
     }
 
-    async fn load(&self) -> std::result::Result<File, containerd::Error> {
-        let (writing, folder) = (self.writing.clone().lock_owned().await, self.config.folder.join(HOSTS_DIR));
+    /// Also checks the operator's own `hosts.toml`, if one applies to `registry`.
+    async fn load(&self, registry: Option<String>) -> std::result::Result<File, containerd::Error> {
+        let writing = self.writing.clone().lock_owned().await;
+        let config = self.config.clone();
         blocking::run(move || {
             let _writing = writing;
-            let path = PathBuf::from(MACHINE_FILE);
-            let file = read(&path).map_err(|source| containerd::Error::Addition { path, source })?;
-            hosts::write(&folder, &hosts::plan(&file))
-                .map_err(|source| containerd::Error::Prepare { path: folder, source })?;
+            let operator = OperatorHosts::list(&config)?;
+            let file = read(Path::new(MACHINE_FILE))?.yielding_to(operator.registries());
+            let texts = hosts::plan(&file);
+            if let Some(registry) = registry {
+                operator.check_for(&registry, &texts)?;
+            }
+            hosts::install(&config, texts, &operator)?;
             Ok(file)
         })
         .await
     }
+}
+
+/// Returns the mistakes that make pulls fail, and the files on which that depends. It blocks.
+pub fn review(config: &Config, path: &Path) -> (Vec<String>, Vec<PathBuf>) {
+    let mut problems = Vec::new();
+    let mut files = vec![path.to_owned()];
+    let stops_all = |error: containerd::Error| format!("no image can be pulled: {}", with_causes(&error));
+    let file = read(path).map_err(|error| problems.push(stops_all(error))).unwrap_or_default();
+    for (host, named) in file.tls_files() {
+        if let Err(error) = operator_file::open(named) {
+            problems.push(format!(
+                "pulls from {host} fail: {} names {}: {error}",
+                path.display(),
+                named.display()
+            ));
+        }
+        files.push(named.clone());
+    }
+    let operator =
+        OperatorHosts::list(config).map_err(|error| problems.push(stops_all(error))).unwrap_or_default();
+    let texts = hosts::plan(&file.yielding_to(operator.registries()));
+    for (registry, own_file) in operator.files().filter(|(registry, _)| !texts.contains_key(*registry)) {
+        if let Err(error) = operator.check_for(registry, &texts) {
+            problems.push(format!("pulls from {registry} fail: {}", with_causes(&error)));
+        }
+        files.push(own_file.clone());
+    }
+    (problems, files)
 }
 
 /// For an agent whose runtime is not its own.
@@ -144,7 +180,8 @@ pub async fn warn_if_present() {
 fn attempts(file: &File, image: &str, of_pod: Option<AuthConfig>) -> Vec<Attempt> {
     let name = registry_auth::repository(image);
     let (registry, repository) = name.split_once('/').unwrap_or_default();
-    let (mut mirrors, mut attempts) = (file.endpoints(registry), Vec::new());
+    let mut mirrors = file.endpoints(registry);
+    let mut attempts = Vec::new();
     if let Some(rewritten) = file.rewrite(registry, repository) {
         // Only the node's credentials: any pod could use the image while it has the alias.
         attempts.extend(mirrors.drain(..).map(|mirror| Attempt {
@@ -170,24 +207,12 @@ fn is_final(error: &Error) -> bool {
         || error.message.contains("failed to resolve")
 }
 
-/// The `:TAG`, the `@DIGEST`, or both.
-fn version(image: &str) -> &str {
-    let last = image.rsplit('/').next().unwrap_or(image);
-    last.find([':', '@']).map_or("", |at| &last[at..])
-}
-
-#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
-fn read(path: &Path) -> io::Result<File> {
-    // A link without a target is an error.
-    if path.symlink_metadata().is_err_and(|error| error.kind() == io::ErrorKind::NotFound) {
+fn read(path: &Path) -> std::result::Result<File, containerd::Error> {
+    if operator_file::is_absent(path) {
         return Ok(File::default());
     }
-    let text =
-        io::read_to_string(regular_file::open(&path.canonicalize()?)?.take(limits::CONFIG_FILE_BYTES + 1))?;
-    if text.len() as u64 > limits::CONFIG_FILE_BYTES {
-        return Err(io::Error::other(format!("it is larger than {} bytes", limits::CONFIG_FILE_BYTES)));
-    }
-    File::parse(&text).map_err(io::Error::other)
+    let file = operator_file::text(path).and_then(|text| File::parse(&text).map_err(std::io::Error::other));
+    file.map_err(|source| containerd::Error::Addition { path: path.to_owned(), source })
 }
 
 fn failure(message: impl Into<String>) -> Error {

@@ -1,0 +1,42 @@
+//! Reports the mistakes in `registries.yaml` and the runtime's other optional files to `balsa status`, as soon as they are saved.
+
+use anyhow::Result;
+use balsa_base::blocking::in_place;
+use balsa_base::task::spawn_blocking;
+use balsa_nodeagent::config::RuntimeChoice;
+use balsa_nodeagent::runtime::review::Review;
+
+use super::flags;
+use crate::cluster::duty::DutyContext;
+use crate::cluster::machines::folder_watch::FolderWatch;
+use crate::host::part::Part;
+
+const PROBLEM: &str = "runtime-files";
+
+pub async fn duty(context: DutyContext) -> Result<()> {
+    if !context.settings.has(Part::NodeAgent) {
+        return Ok(());
+    }
+    // The start reports wrong flags, and another runtime reads none of these files.
+    let runtime = in_place(|| flags::nodeagent(&context.settings)).map(|config| config.runtime);
+    let Ok(RuntimeChoice::Supervised(config)) = runtime else { return Ok(()) };
+    let mut watched = Vec::new();
+    let mut watch = None;
+    loop {
+        let config = config.clone();
+        let Review { problems, folders } = spawn_blocking(move || Review::of(&config)).await?;
+        context.change_report(|report| {
+            report.problems.retain(|duty, _| !duty.starts_with(PROBLEM));
+            let numbered = problems.into_iter().enumerate();
+            report.problems.extend(numbered.map(|(index, problem)| (format!("{PROBLEM}-{index}"), problem)));
+        });
+        match watch.as_mut().filter(|_| folders == watched) {
+            Some(watch) => FolderWatch::next_event(watch).await,
+            // The files are read again at once, because they may have changed before this watch began.
+            None => {
+                watched.clone_from(&folders);
+                watch = Some(FolderWatch::new(folders));
+            }
+        }
+    }
+}
