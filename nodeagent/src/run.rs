@@ -55,6 +55,7 @@ use crate::volume::Volumes;
 use crate::worker::dispatch::{Dispatch, Sources};
 use crate::worker::image::Images;
 use crate::worker::image_access::Access;
+use crate::worker::settings::Settings;
 use crate::worker::task::Shared;
 use crate::worker::{static_pods, status_writer};
 use crate::{event, limits};
@@ -371,7 +372,7 @@ pub(crate) fn shared(
             .cgroups
             .clone()
             .on_host(cgroups, capacity.allocatable_above(config.reserved, &config.thresholds).memory_bytes),
-        settings: config.pods.clone(),
+        settings: Settings { resolv_conf: Some(config.resolv_conf.clone()), ..config.pods.clone() },
         sysctls: config.sysctls.clone(),
         network_problem,
         sandbox_slots: Semaphore::new(limits::PARALLEL_SANDBOXES),
