@@ -1,14 +1,19 @@
 //! `balsa support-bundle` writes this machine's status, logs, versions and network rules into one archive.
 //!
-//! Only listed files, commands and fields are collected, and all text passes through [`redact`]. A source that fails or
-//! hangs is noted in `missing.txt`, so the command also works while the cluster is down.
+//! The bundle is built from what is known to be safe: listed commands, listed [`fields`], and the listed [`phrases`] of messages.
+//! All of it then passes through [`redact`]. A source that fails or hangs is noted in `missing.txt`, so the command also works
+//! while the cluster is down.
 
 #![expect(clippy::disallowed_methods, reason = "a command: no server shares its threads")]
 
+mod fields;
 mod host;
+mod logs;
 mod objects;
+mod phrases;
 mod redact;
 mod settings;
+mod status;
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -32,6 +37,10 @@ pub struct Args {
     /// Archive to create. It must not exist [default: balsa-support-TIME.tar.gz]
     #[arg(short, long, value_name = "FILE")]
     output: Option<PathBuf>,
+
+    /// File with Balsa's log, or - for standard input. Default: the file that the running Balsa logs to, or else the journal.
+    #[arg(long, value_name = "FILE")]
+    log: Option<PathBuf>,
 
     /// Give up on a command or an API request after this time.
     #[arg(long, default_value = "15s", value_parser = crate::cluster::status::parse_timeout)]
@@ -59,8 +68,10 @@ pub async fn run(args: &Args) -> Result<()> {
     }
 
     let redactor = Redactor::new(settings::known_secrets(&layout));
-    let (mut entries, objects) =
-        tokio::join!(host::collect(&layout, args.timeout), objects::collect(&layout, args.timeout));
+    let (mut entries, objects) = tokio::join!(
+        host::collect(&layout, args.log.as_deref(), args.timeout),
+        objects::collect(&layout, args.timeout)
+    );
     entries.extend(objects);
     let config_file =
         args.machine_config.as_deref().unwrap_or(Path::new(crate::machine::up::config::DEFAULT_FILE));
@@ -72,9 +83,13 @@ pub async fn run(args: &Args) -> Result<()> {
     let missing = entries.iter().filter(|(_, text)| text.is_err()).count();
     println!("wrote {}", path.display());
     println!("{} items were collected; missing.txt explains the other {missing}", entries.len() - missing);
+    if let Some((_, Err(error))) = entries.iter().find(|(name, _)| name == host::OWN_LOG) {
+        eprintln!("balsa: warning: the bundle lacks Balsa's log: {error:#}");
+    }
     println!(
-        "Secrets, keys and tokens are left out. Names, addresses and log messages are not: read it before you share it."
+        "It has no Secrets, ConfigMaps, key files, or commands and environments of pods. Messages are cut down to known phrases."
     );
+    println!("It has names, labels, addresses, paths and firewall rules: read it before you share it.");
     Ok(())
 }
 

@@ -1,4 +1,4 @@
-//! Collects the state of API objects. Annotations, commands, environments and volumes may hold passwords, and are left out.
+//! Collects the listed fields of API objects. Annotations, commands, environments and volumes may hold passwords, and are not listed.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use futures::future::{join_all, select_ok};
 use serde_json::{Value, json};
 
 use super::Entry;
-use super::redact::only;
+use super::fields::{Allowed, only};
 use crate::cluster::machines::State;
 use crate::cluster::machines::leaves::ADMIN;
 use crate::cluster::status::survey::{client_at, within};
@@ -41,6 +41,19 @@ const RESOURCES: &[(&str, &str, &str)] = &[
     ("apis/coordination.k8s.io/v1", "leases", "spec"),
     ("apis/apiregistration.k8s.io/v1", "apiservices", "spec/service"),
 ];
+
+/// Applies within the fields above. Messages are not listed.
+const FIELDS: Allowed = Allowed {
+    strings: "accessModes acquireTime address addressType addresses apiVersion appProtocol cidr clusterIP clusterIPs component \
+        containerID creationTimestamp currentRevision deletionTimestamp effect eventTime except externalIPs externalName \
+        externalTrafficPolicy fieldPath finalizers finishedAt holderIdentity host hostIP hostname image imageID \
+        internalTrafficPolicy ip ipFamilies ipFamilyPolicy ipMode key kind lastHeartbeatTime lastProbeTime lastTimestamp \
+        lastTransitionTime lastUpdateTime loadBalancerClass loadBalancerIP loadBalancerSourceRanges mountPath name names namespace \
+        nodeName nominatedNodeName operator phase podCIDR podCIDRs podIP policyTypes port protocol providerID qosClass reason \
+        renewTime runtimeClassName sessionAffinity startTime startedAt status storageClassName targetPort timeAdded \
+        trafficDistribution type uid updateRevision value values volumeMode volumeName volumesInUse zone",
+    maps: "allocatable allocatedResources capacity labels limits matchLabels nodeInfo nodeSelector requests selector",
+};
 
 pub async fn collect(layout: &Layout, patience: Duration) -> Vec<Entry> {
     let api = &match within(patience, connect(layout)).await {
@@ -89,22 +102,8 @@ async fn list(api: &Client, path: &[&str], fields: &str) -> Result<String> {
 
 fn trimmed(object: &Value, fields: &str) -> Value {
     let mut kept = only(object, &format!("{COMMON_FIELDS} {fields}"));
-    drop_container_output(&mut kept);
+    FIELDS.restrict(&mut kept);
     kept
-}
-
-/// Termination messages, and the events of probes and hooks, quote a container's command or output.
-fn drop_container_output(value: &mut Value) {
-    let reason = text(value, "/reason");
-    let has_output = ["Unhealthy", "ProbeWarning"].contains(&reason)
-        || reason.contains("Hook")
-        || (value.get("exitCode").is_some() && reason != "StartError");
-    match value {
-        Value::Object(fields) if has_output => drop(fields.remove("message")),
-        Value::Object(fields) => fields.values_mut().for_each(drop_container_output),
-        Value::Array(values) => values.iter_mut().for_each(drop_container_output),
-        _ => {}
-    }
 }
 
 #[cfg(test)]
@@ -112,14 +111,32 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_output_of_containers_is_left_out() {
-        let ended = json!({ "lastState": { "terminated": { "exitCode": 3, "message": "hunter2" } } });
-        for object in [
-            json!({ "status": { "containerStatuses": [ended] } }),
-            json!({ "reason": "Unhealthy", "message": "hunter2", "count": 3 }),
-        ] {
-            let text = trimmed(&object, "reason message count").to_string();
-            assert!(text.contains('3') && !text.contains("hunter2"), "{text}");
+    fn a_secret_in_any_free_text_of_any_resource_is_left_out() {
+        let message =
+            json!({ "reason": "StartError", "exitCode": 128, "message": "exec: hunter2: permission denied" });
+        let container = json!({ "command": ["hunter2"], "env": [{ "name": "PW", "value": "hunter2" }] });
+        let object = json!({
+            "metadata": { "name": "web", "labels": { "app": "web" }, "annotations": { "name": "hunter2" } },
+            "data": { "name": "hunter2" },
+            "message": "hunter2",
+            "spec": { "addedLater": "hunter2" },
+            "status": {
+                "message": "hunter2",
+                "addedLater": { "list": ["hunter2"] },
+                "conditions": [message],
+                "containerStatuses": [{ "state": { "waiting": message }, "lastState": { "terminated": message } }],
+            },
+        });
+        for (_, resource, fields) in RESOURCES {
+            let mut object = object.clone();
+            if ["pods", "deployments", "statefulsets", "daemonsets"].contains(resource) {
+                object["spec"] = json!({ "containers": [container], "template": { "spec": { "containers": [container] } } });
+            }
+            let text = trimmed(&object, fields).to_string();
+            assert!(!text.contains("hunter2"), "{resource}: {text}");
+            for wanted in [r#""app":"web""#, "StartError", "128", "permission denied"] {
+                assert!(text.contains(wanted), "{resource}: {text}");
+            }
         }
     }
 }

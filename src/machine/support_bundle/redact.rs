@@ -1,7 +1,8 @@
 //! Removes credentials by their form, by the name in front of them, and by their known value.
+//!
+//! This is a second guard, for a credential in a place that is listed as safe, such as a password in a server's URL.
 
 use regex::{Captures, Regex};
-use serde_json::{Value, json};
 
 const MARK: &str = "[redacted]";
 /// Replacing a shorter value everywhere would garble the text.
@@ -59,41 +60,10 @@ pub fn is_secret_name(name: &str) -> bool {
         && ["token", "secret", "pass", "key", "credential", "header"].iter().any(|it| name.contains(it))
 }
 
-/// Replaces the settings whose names suggest a credential: `NAME: VALUE`, `NAME=VALUE` and `{name: NAME, value: VALUE}`.
-pub fn by_name(value: &mut Value) {
-    let is_secret_pair = value["name"].as_str().is_some_and(is_secret_name);
-    match value {
-        Value::Object(fields) => {
-            for (name, value) in fields {
-                if is_secret_name(name) || (is_secret_pair && name == "value") {
-                    *value = MARK.into();
-                }
-                by_name(value);
-            }
-        }
-        Value::Array(values) => values.iter_mut().for_each(by_name),
-        Value::String(text) => {
-            if let Some((name, _)) = text.split_once('=').filter(|(name, _)| is_secret_name(name)) {
-                *text = format!("{name}={MARK}");
-            }
-        }
-        _ => {}
-    }
-}
-
-/// Copies the fields at `paths`, such as `spec/nodeName status`.
-pub fn only(object: &Value, paths: &str) -> Value {
-    let mut kept = json!({});
-    for path in paths.split_whitespace() {
-        if let Some(value) = object.pointer(&format!("/{path}")) {
-            *path.split('/').fold(&mut kept, |parent, name| &mut parent[name]) = value.clone();
-        }
-    }
-    kept
-}
-
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, json};
+
     use super::*;
 
     #[test]
@@ -125,15 +95,5 @@ mod tests {
             "a1".repeat(32)
         );
         assert_eq!(redactor.clean(&useful), useful);
-    }
-
-    #[test]
-    fn settings_are_redacted_by_name() {
-        let mut config = json!({
-            "token": "hunter2", "etcd-keyfile": "/kept", "nodeagent-arg": ["manifest-url-header=a:hunter2"],
-            "extraEnvs": [{ "name": "API_KEY", "value": "hunter2" }], "bootstrapTokens": [{ "a": "hunter2" }],
-        });
-        by_name(&mut config);
-        assert!(!config.to_string().contains("hunter2") && config["etcd-keyfile"] == "/kept", "{config}");
     }
 }

@@ -20,6 +20,8 @@ fn metrics_manifests_and_the_support_bundle_need_no_setup() -> Result<()> {
             manifests::check(&m1, &m2).and(metrics.join().expect("the check does not panic"))
         })?;
 
+        support_bundle::plant(&m1)?;
+
         m2.stop()?;
         m2.sh("rm -r /var/lib/balsa/apply /var/lib/balsa/applied.json")?;
         m2.start("up --metrics-api=false --apply-manifests=false")?;
