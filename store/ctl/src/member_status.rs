@@ -86,7 +86,8 @@ fn cells(row: &Row<'_>) -> Vec<String> {
         or_dash(member.is_heard),
         // A new leader does not know how far a silent member is.
         or_dash(member.lag_entries.filter(|_| member.is_heard == Some(true))),
-        member.level.to_string(),
+        // A member publishes its name and its level together, once it has started.
+        or_dash((!member.name.is_empty()).then_some(member.level)),
         or_dash(holds_level),
         or_dash(archive_disk_bytes.map(display::simple::human_size)),
     ]

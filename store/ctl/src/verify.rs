@@ -16,7 +16,6 @@ use super::{display, say};
 const MAX_LAG: u64 = 5_000;
 /// A compaction between two questions makes hashes incomparable; asking again helps.
 const ATTEMPTS: usize = 5;
-const NO_ANSWER: &str = "does not answer";
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -30,6 +29,28 @@ struct Member {
     endpoint: String,
     status: pb::StatusResponse,
     hash: Option<pb::HashKvResponse>,
+}
+
+/// A reason why `verify` fails.
+#[derive(Debug, PartialEq, Eq)]
+enum Finding {
+    Differs(String),
+    /// A member or a part of its data could not be compared, which proves no difference.
+    Unknown(String),
+}
+
+impl Finding {
+    fn text(&self) -> &str {
+        let (Finding::Differs(text) | Finding::Unknown(text)) = self;
+        text
+    }
+
+    fn line(&self) -> String {
+        match self {
+            Finding::Differs(text) => format!("DIFFER: {text}\n"),
+            Finding::Unknown(text) => format!("UNKNOWN: {text}\n"),
+        }
+    }
 }
 
 pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
@@ -46,33 +67,33 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
             Err(failure) if is_learner(&failure) => {
                 eprintln!("{endpoint} is a learner, so only the scrub compares it")
             }
-            Err(failure) => findings.push(format!("{endpoint} {NO_ANSWER}: {}", failure.text)),
+            Err(failure) => {
+                findings.push(Finding::Unknown(format!("{endpoint} does not answer: {}", failure.text)))
+            }
         }
     }
-    let is_denial = |finding: &String| finding.ends_with(&balsa_store::Error::PermissionDenied.to_string());
+    let is_denial =
+        |finding: &Finding| finding.text().ends_with(&balsa_store::Error::PermissionDenied.to_string());
     if members.is_empty() && !findings.iter().any(is_denial) {
-        return Err(Failure::error(format!("nothing was compared: {}", findings.join("; "))));
+        return Err(Failure::error(format!("nothing was compared: {}", texts(&findings).join("; "))));
     }
     hash(flags, &mut members, &mut findings).await;
     if findings.iter().any(is_denial) {
         return Err(Failure::error("verify needs the role root"));
     }
-    findings.extend(judge(&members));
+    findings.extend(judge(&members).into_iter().map(Finding::Differs));
     findings.extend(
         scrub::findings(flags)
             .await
-            .unwrap_or_else(|failure| vec![format!("the scrub failed: {}", failure.text)]),
+            .unwrap_or_else(|failure| vec![Finding::Unknown(format!("the scrub failed: {}", failure.text))]),
     );
     let text = match format {
-        Format::Json => json(&members, &findings),
-        _ => {
-            table(&members)
-                + &findings.iter().map(|finding| format!("DIFFER: {finding}\n")).collect::<String>()
-        }
+        Format::Json => json(&members, &texts(&findings)),
+        _ => table(&members) + &findings.iter().map(Finding::line).collect::<String>(),
     };
     say(text)?;
     if !findings.is_empty() {
-        let verdict = if findings.iter().all(|finding| finding.contains(NO_ANSWER)) {
+        let verdict = if findings.iter().all(|finding| matches!(finding, Finding::Unknown(_))) {
             "not all members could be compared"
         } else {
             "the members do not agree"
@@ -86,7 +107,7 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
 }
 
 /// Hashes of all members at the greatest revision that all of them have, if they can be compared.
-async fn hash(flags: &Flags, members: &mut [Member], findings: &mut Vec<String>) {
+async fn hash(flags: &Flags, members: &mut [Member], findings: &mut Vec<Finding>) {
     for attempt in 1..=ATTEMPTS {
         let Some(revision) = members.iter().map(|member| revision(&member.status)).min() else { return };
         let endpoints: Vec<String> = members.iter().map(|member| member.endpoint.clone()).collect();
@@ -108,7 +129,7 @@ async fn hash(flags: &Flags, members: &mut [Member], findings: &mut Vec<String>)
             if !comparable {
                 failed.push(format!("the members are compacted at different revisions: {compacted:?}"));
             }
-            findings.extend(failed);
+            findings.extend(failed.into_iter().map(Finding::Unknown));
             return;
         }
         // The next attempt needs a newer revision, because a compaction may have passed this one.
@@ -118,6 +139,10 @@ async fn hash(flags: &Flags, members: &mut [Member], findings: &mut Vec<String>)
             }
         }
     }
+}
+
+fn texts(findings: &[Finding]) -> Vec<&str> {
+    findings.iter().map(Finding::text).collect()
 }
 
 fn is_learner(failure: &Failure) -> bool {
@@ -195,7 +220,7 @@ fn table(members: &[Member]) -> String {
     display::table::draw(&head, members.iter().map(row).collect())
 }
 
-fn json(members: &[Member], findings: &[String]) -> String {
+fn json(members: &[Member], findings: &[&str]) -> String {
     let row = |Member { endpoint, status, hash }: &Member| {
         serde_json::json!({
             "endpoint": endpoint,

@@ -9,6 +9,7 @@ use balsa_store::protocol::{Digest, StartScrubRequest};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
 
+use super::Finding;
 use crate::connect;
 use crate::failure::Failure;
 use crate::flags::Flags;
@@ -18,7 +19,7 @@ const POLL: Duration = Duration::from_millis(100);
 const SLOWEST_FACTOR: u32 = 10;
 
 /// Returns what is wrong. It says on stderr if the cluster cannot scrub.
-pub async fn findings(flags: &Flags) -> Result<Vec<String>, Failure> {
+pub(super) async fn findings(flags: &Flags) -> Result<Vec<Finding>, Failure> {
     let mut client = AdminClient::new(connect::any(flags).await?);
     let began = Instant::now();
     let started = timeout(flags.command_timeout, client.start_scrub(StartScrubRequest {})).await;
@@ -60,27 +61,26 @@ fn digest(member: &Member) -> Option<&Digest> {
     if let Outcome::Digest(digest) = outcome(member)? { Some(digest) } else { None }
 }
 
-fn judge(members: &[Member]) -> Vec<String> {
+fn judge(members: &[Member]) -> Vec<Finding> {
     let name = |member: &Member| {
         if member.name.is_empty() { format!("{:x}", member.id) } else { member.name.clone() }
     };
     let sharing = |shared| members.iter().filter(move |member| digest(member) == Some(shared));
     let common = members.iter().filter_map(digest).max_by_key(|digest| sharing(*digest).count());
     let finding = |member: &Member| {
-        let text = match outcome(member) {
+        let differs = |text: &str| Finding::Differs(format!("member {} {text}", name(member)));
+        let unknown = |text: &str| Finding::Unknown(format!("member {} {text}", name(member)));
+        Some(match outcome(member) {
             Some(Outcome::Digest(own)) => {
                 let common = common.filter(|common| *common != own)?;
                 let others: Vec<_> = sharing(common).map(name).collect();
-                format!("has other {} than {}", own.differences(common), others.join(" and "))
+                differs(&format!("has other {} than {}", own.differences(common), others.join(" and ")))
             }
-            Some(Outcome::ReadError(error)) => format!("cannot read its data: {error}"),
-            Some(Outcome::Pending(_)) => {
-                "did not finish its scrub: try a longer --command-timeout".to_owned()
-            }
-            None if member.result.is_none() => format!("{}, so it was not scrubbed", super::NO_ANSWER),
-            None => "missed the scrub: try again".to_owned(),
-        };
-        Some(format!("member {} {text}", name(member)))
+            Some(Outcome::ReadError(error)) => differs(&format!("cannot read its data: {error}")),
+            Some(Outcome::Pending(_)) => unknown("did not finish its scrub: try a longer --command-timeout"),
+            None if member.result.is_none() => unknown("does not answer, so it was not scrubbed"),
+            None => unknown("missed the scrub: try again"),
+        })
     };
     members.iter().filter_map(finding).collect()
 }
