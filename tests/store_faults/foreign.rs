@@ -164,6 +164,22 @@ fn a_cluster_with_a_new_token_replaces_the_old_one_member_by_member() -> Result<
 }
 
 #[test]
+fn a_founder_gives_up_beside_a_cluster_that_keeps_running() -> Result<()> {
+    let members = &mut Members::new(3)?;
+    members.start_all(None)?;
+    load::put(&members.endpoint(0), KEY, "old")?;
+    members.kill(0)?;
+    fs::remove_dir_all(members.data_dir(0))?;
+    members.flags.push("--initial-cluster-token=new");
+    members.spawn(0, None)?;
+    eventually("its wait ends", 2 * PATIENCE, || members.process(0).ended().context("it runs"))?;
+    expect_exit(members, 0, "--initial-cluster-state=existing")?;
+    ensure!(fs::read_dir(members.data_dir(0).join("member"))?.next().is_none(), "it has taken an id");
+    ensure!(load::get(&members.endpoint(1), KEY)?.as_deref() == Some("old"));
+    Ok(())
+}
+
+#[test]
 fn empty_members_wait_for_a_restored_one_or_stop_when_it_appears() -> Result<()> {
     let members = &mut Members::new(3)?;
     members.start_all(None)?;

@@ -12,6 +12,7 @@ use balsa_store::backend::{Backend, Column, RocksBackend, WriteBatch};
 use balsa_store::membership::id_file;
 use balsa_wire::etcd::etcdserverpb::PutRequest;
 use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
+use nix::mount::{MntFlags, MsFlags, mount, umount2};
 
 use crate::damage::flip_a_bit_of_the_log;
 use crate::load;
@@ -212,6 +213,34 @@ fn an_older_an_empty_and_an_unreadable_disk_are_repaired() -> Result<()> {
     ensure!(inspected.is_err_and(|error| error.to_string().contains("the raft log is damaged")));
     members.spawn(ODD, None)?;
     expect_repair(members, "the raft log is damaged").map(drop)
+}
+
+#[test]
+fn a_member_whose_folder_is_a_mount_point_keeps_its_id_and_its_data() -> Result<()> {
+    let members = &mut start(&["--auto-repair"])?;
+    let own = folder(members, ODD);
+    let id = odd_id(members)?;
+    flip_a_bit_of_the_log(&own)?;
+    mount(Some(&own), &own, None::<&str>, MsFlags::MS_BIND, None::<&str>)?;
+    let refused = members.spawn(ODD, None).and_then(|()| expect_exit(members, "is on another mount"));
+    umount2(&own, MntFlags::MNT_DETACH)?;
+    refused?;
+    ensure!(balsactl(members, "member list")?.contains(&format!("{id:x}")));
+
+    members.spawn(ODD, None)?;
+    expect_repair(members, "the raft log is damaged").map(drop)
+}
+
+#[test]
+fn verify_calls_a_stopped_member_unknown_and_not_different() -> Result<()> {
+    let members = start(&[])?;
+    // The other two may still be electing a leader.
+    eventually("only the stopped member is named", PATIENCE, || {
+        let said = balsactl(&members, "verify --cluster").err().context("it passes")?.to_string();
+        ensure!(said.contains("UNKNOWN: ") && !said.contains("DIFFER"), "{said}");
+        ensure!(said.contains("not all members could be compared"), "{said}");
+        Ok(())
+    })
 }
 
 #[test]

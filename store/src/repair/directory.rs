@@ -9,6 +9,8 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
+use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
+
 use crate::maintenance::reserve;
 use crate::membership::id_file;
 
@@ -43,6 +45,18 @@ pub(crate) fn finish(data_dir: &Path) -> io::Result<()> {
     fs::rename(&next, &member)?;
     tracing::warn!("this member joins its cluster again, with the id {member_id:x}");
     File::open(data_dir)?.sync_all()
+}
+
+/// Whether `member` is a mount point, or a link to another mount. The new directory would then not be on the operator's disk.
+pub(super) fn is_on_another_mount(data_dir: &Path) -> io::Result<bool> {
+    let member = data_dir.join("member");
+    Ok(member.try_exists()? && mount_of(&member)? != mount_of(data_dir)?)
+}
+
+/// Kernels before 5.8 report only the device.
+fn mount_of(path: &Path) -> io::Result<(u32, u32, u64)> {
+    let found = statx(CWD, path, AtFlags::empty(), StatxFlags::MNT_ID)?;
+    Ok((found.stx_dev_major, found.stx_dev_minor, found.stx_mnt_id))
 }
 
 pub(super) fn count_set_aside(data_dir: &Path) -> io::Result<usize> {

@@ -37,6 +37,10 @@ pub enum RepairError {
         "it was repaired {MAX_SET_ASIDE} times already: check its disk, and delete {0}/member.replaced-by-*"
     )]
     TooOften(PathBuf),
+    #[error(
+        "{0}/member is on another mount than its parent, so it cannot be set aside: mount that disk at {0} instead, or replace the member by hand"
+    )]
+    Mounted(PathBuf),
     #[error("its data directory cannot be set aside")]
     Directory(#[from] io::Error),
     #[error("TLS is not usable")]
@@ -58,6 +62,9 @@ pub async fn run(settings: &Settings) -> Result<(), RepairError> {
     let config = &settings.config;
     if directory::count_set_aside(&config.data_dir)? >= MAX_SET_ASIDE {
         return Err(RepairError::TooOften(config.data_dir.clone()));
+    }
+    if directory::is_on_another_mount(&config.data_dir)? {
+        return Err(RepairError::Mounted(config.data_dir.clone()));
     }
     let old_ids = match id_file::read(&config.data_dir.join("member")) {
         Err(error) if error.kind() == io::ErrorKind::InvalidData => None,
