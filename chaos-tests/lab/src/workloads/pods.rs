@@ -7,6 +7,7 @@
 
 use std::time::Duration;
 
+use balsa_client::shared_codecs::from_value;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{Node, Pod, Service};
 use kube::Client;
@@ -171,7 +172,7 @@ fn service(name: &str) -> Service {
         "apiVersion": "v1", "kind": "Service", "metadata": { "name": name, "namespace": NAMESPACE },
         "spec": { "type": "NodePort", "selector": { "app": "web" }, "ports": [{ "port": 80, "targetPort": 8080 }] },
     });
-    serde_json::from_value(object).expect("a Service written by hand has the fields of one")
+    from_value(object).expect("a Service written by hand has the fields of one")
 }
 
 fn ordinal(name: &str) -> Pod {
@@ -179,7 +180,7 @@ fn ordinal(name: &str) -> Pod {
         "apiVersion": "v1", "kind": "Pod",
         "metadata": { "name": name, "namespace": NAMESPACE, "labels": { "app": name } }, "spec": pod_spec(),
     });
-    serde_json::from_value(object).expect("a Pod written by hand has the fields of one")
+    from_value(object).expect("a Pod written by hand has the fields of one")
 }
 
 /// A shell that waits, whose arguments tell its pod to whoever looks at the process table.
