@@ -9,6 +9,8 @@ RELEASE_DISK_GIB=4
 BUILD_MEMORY_GIB=4
 # Below this, two large crates do not fit side by side.
 PARALLEL_BUILD_MEMORY_GIB=7
+# From this on, each compiler may take an eighth more for huge pages.
+HUGE_PAGES_MEMORY_GIB=8
 
 check_machine() {
   local place memory_gib
@@ -21,6 +23,7 @@ check_machine() {
     say "with less than $PARALLEL_BUILD_MEMORY_GIB GiB of memory and swap, builds use one core"
     export CARGO_BUILD_JOBS=1
   fi
+  if ((memory_gib >= HUGE_PAGES_MEMORY_GIB)); then export BALSA_RUSTC_HUGE_PAGES=1; fi
   if [ -n "$GIVEN_BIN_DIR" ] || [ -x "$BIN/balsa" ]; then return; fi
   # An interrupted build has taken a part of the space already.
   [ -d "$BIN" ] || check_disk "$BUILD_DISK_GIB"
