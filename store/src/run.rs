@@ -237,9 +237,12 @@ async fn identify(settings: &Settings, connector: &Connector) -> Result<(u64, u6
     } else {
         let answers = join::survey(config, connector).await?;
         let mut ids = join::choose(config, &answers)?;
-        // After a restore or a growth, the flags no longer give the cluster's id.
         if !config.joins_existing_cluster {
-            refuse_outdated(settings, ids, connector).await?;
+            // After a restore or a growth, the flags no longer give the cluster's id. But a new token looks the same,
+            // so a repair needs other evidence that this member belonged to the running cluster.
+            if repair::known_peers::are_remembered(settings) {
+                refuse_outdated(settings, ids, connector).await?;
+            }
             if let Some(other) = join::expected_elsewhere(config, &answers) {
                 let refusal = format!(
                     "it is empty, and the flags would found a new cluster beside cluster {other:x}, which lists this member: to join that, start with --initial-cluster-state=existing; otherwise stop its members first"

@@ -149,7 +149,7 @@ fn a_cluster_with_a_new_token_replaces_the_old_one_member_by_member() -> Result<
     let members = &mut Members::new(3)?;
     members.start_all(None)?;
     load::put(&members.endpoint(2), KEY, "old")?;
-    members.flags.push("--initial-cluster-token=new");
+    members.flags.extend(["--initial-cluster-token=new", "--auto-repair"]);
     for member in 0..3 {
         members.kill(member)?;
         std::fs::remove_dir_all(members.data_dir(member))?;

@@ -203,7 +203,7 @@ fn an_older_an_empty_and_an_unreadable_disk_are_repaired() -> Result<()> {
     members.kill(ODD)?;
     fs::remove_dir_all(members.data_dir(ODD))?;
     // After a restore or a growth, the flags describe another cluster.
-    members.flags.push("--initial-cluster-token=stale");
+    members.flags.extend(["--initial-cluster-token=stale", "--initial-cluster-state=existing"]);
     members.spawn(ODD, None)?;
     ensure!(!expect_repair(members, "already been bootstrapped")?.exists());
 
@@ -221,14 +221,30 @@ fn a_member_whose_folder_is_a_mount_point_keeps_its_id_and_its_data() -> Result<
     let own = folder(members, ODD);
     let id = odd_id(members)?;
     flip_a_bit_of_the_log(&own)?;
-    mount(Some(&own), &own, None::<&str>, MsFlags::MS_BIND, None::<&str>)?;
-    let refused = members.spawn(ODD, None).and_then(|()| expect_exit(members, "is on another mount"));
-    umount2(&own, MntFlags::MNT_DETACH)?;
-    refused?;
+    for path in [&own, &own.join("wal")] {
+        mount(Some(path), path, None::<&str>, MsFlags::MS_BIND, None::<&str>)?;
+        let refused = members.spawn(ODD, None).and_then(|()| expect_exit(members, "is on another mount"));
+        umount2(path, MntFlags::MNT_DETACH)?;
+        refused?;
+    }
     ensure!(balsactl(members, "member list")?.contains(&format!("{id:x}")));
 
     members.spawn(ODD, None)?;
     expect_repair(members, "the raft log is damaged").map(drop)
+}
+
+#[test]
+fn an_empty_member_takes_the_id_that_waits_for_it() -> Result<()> {
+    let members = &mut start(&["--auto-repair"])?;
+    // This leaves the members as a repair does whose new directory is lost.
+    let remove = format!("member remove {:x}", odd_id(members)?);
+    eventually("it is removed", PATIENCE, || balsactl(members, &remove))?;
+    let add = format!("member add odd --peer-urls {}", members.peer_url(ODD));
+    eventually("it is added", PATIENCE, || balsactl(members, &add))?;
+    fs::remove_dir_all(members.data_dir(ODD))?;
+    members.start(ODD, None)?;
+    ensure!(load::get(&members.endpoint(ODD), KEY)?.as_deref() == Some(VALUE));
+    Ok(())
 }
 
 #[test]

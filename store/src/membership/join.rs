@@ -132,8 +132,11 @@ pub(crate) fn choose(config: &Config, answers: &[RunningCluster]) -> Result<(u64
             );
         }
         // After a repair, the flags no longer give this member's id.
-        let mut own_cluster = answers.iter().filter(|running| running.cluster_id == config.cluster_id());
-        let member_id = own_cluster.find_map(|running| served_as(config, running)).unwrap_or(config.own_id());
+        let own_cluster = || answers.iter().filter(|running| running.cluster_id == config.cluster_id());
+        let member_id = own_cluster()
+            .find_map(|running| served_as(config, running))
+            .or_else(|| own_cluster().find_map(|running| awaited_as(config, running)))
+            .unwrap_or(config.own_id());
         return unused((config.cluster_id(), member_id));
     }
     // A member that lags may still list this member's predecessor under the same URLs.
@@ -183,6 +186,15 @@ pub(crate) fn other_ids(known: &[(u64, u64)], own: (u64, u64)) -> Option<(u64, u
 /// The id under which a member with this one's name and peer URL has served.
 fn served_as(config: &Config, running: &RunningCluster) -> Option<u64> {
     listed_as(config, running).filter(|id| has_served(running, *id))
+}
+
+/// The id that the cluster has given to this member's peer URL, and under which no member has started yet.
+fn awaited_as(config: &Config, running: &RunningCluster) -> Option<u64> {
+    let own_urls = config.own_peer_urls();
+    let is_this = |member: &&PageMember| {
+        member.name.is_empty() && member.peer_urls.iter().any(|url| own_urls.contains(url))
+    };
+    running.members.iter().find(is_this).map(|member| member.id)
 }
 
 fn listed_as(config: &Config, running: &RunningCluster) -> Option<u64> {

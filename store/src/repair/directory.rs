@@ -7,7 +7,7 @@
 use std::fs::{self, DirBuilder, File};
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
 
@@ -47,10 +47,21 @@ pub(crate) fn finish(data_dir: &Path) -> io::Result<()> {
     File::open(data_dir)?.sync_all()
 }
 
-/// Whether `member` is a mount point, or a link to another mount. The new directory would then not be on the operator's disk.
-pub(super) fn is_on_another_mount(data_dir: &Path) -> io::Result<bool> {
+/// Returns `member`, or an entry of it, if that is a mount point or a link to another mount. The new directory would not be on
+/// the disk that the operator chose.
+pub(super) fn on_another_mount(data_dir: &Path) -> io::Result<Option<PathBuf>> {
     let member = data_dir.join("member");
-    Ok(member.try_exists()? && mount_of(&member)? != mount_of(data_dir)?)
+    if !member.try_exists()? {
+        return Ok(None);
+    }
+    let own = mount_of(data_dir)?;
+    let entries = fs::read_dir(&member)?.map(|entry| Ok(entry?.path()));
+    for path in std::iter::once(Ok(member.clone())).chain(entries).collect::<io::Result<Vec<_>>>()? {
+        if mount_of(&path)? != own {
+            return Ok(Some(path));
+        }
+    }
+    Ok(None)
 }
 
 /// Kernels before 5.8 report only the device.

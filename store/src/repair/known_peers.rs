@@ -30,6 +30,11 @@ pub(crate) fn all(Settings { config, known_peers, .. }: &Settings) -> Vec<Url> {
     urls
 }
 
+/// Whether the member's machine or directory knows of peers, apart from the flags.
+pub(crate) fn are_remembered(settings: &Settings) -> bool {
+    !settings.known_peers.is_empty() || !saved(&settings.config.data_dir).is_empty()
+}
+
 /// The file is only a hint, so it may be missing or damaged.
 pub(crate) fn saved(data_dir: &Path) -> Vec<Url> {
     let text = fs::read_to_string(data_dir.join(FOLDER).join(FILE)).unwrap_or_default();

@@ -38,7 +38,7 @@ pub enum RepairError {
     )]
     TooOften(PathBuf),
     #[error(
-        "{0}/member is on another mount than its parent, so it cannot be set aside: mount that disk at {0} instead, or replace the member by hand"
+        "{0} is on another mount than the data directory, so it cannot be set aside: replace the member by hand"
     )]
     Mounted(PathBuf),
     #[error("its data directory cannot be set aside")]
@@ -63,8 +63,8 @@ pub async fn run(settings: &Settings) -> Result<(), RepairError> {
     if directory::count_set_aside(&config.data_dir)? >= MAX_SET_ASIDE {
         return Err(RepairError::TooOften(config.data_dir.clone()));
     }
-    if directory::is_on_another_mount(&config.data_dir)? {
-        return Err(RepairError::Mounted(config.data_dir.clone()));
+    if let Some(path) = directory::on_another_mount(&config.data_dir)? {
+        return Err(RepairError::Mounted(path));
     }
     let old_ids = match id_file::read(&config.data_dir.join("member")) {
         Err(error) if error.kind() == io::ErrorKind::InvalidData => None,
