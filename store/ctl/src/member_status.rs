@@ -56,7 +56,8 @@ pub async fn run(flags: &Flags) -> Result<(), Failure> {
         return say(format!("{}\n", serde_json::json!({"cluster_level": cluster_level, "members": rows})));
     }
     let table = display::table::draw(&HEAD, rows.iter().map(cells).collect());
-    say(format!("{table}the cluster is at level {cluster_level}\n"))
+    let leader = if best.leader == 0 { ", and has no leader" } else { "" };
+    say(format!("{table}the cluster is at level {cluster_level}{leader}\n"))
 }
 
 /// Gives up after the dial timeout, so that a dead member does not keep the others' answers waiting.

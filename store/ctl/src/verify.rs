@@ -101,7 +101,8 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
         return Err(Failure::error(verdict));
     }
     if format != Format::Json {
-        say(format!("the {} members agree\n", members.len()))?;
+        let ids = members.iter().map(|member| member.status.header.map(|header| header.member_id));
+        say(format!("the {} members agree\n", BTreeSet::from_iter(ids).len()))?;
     }
     Ok(())
 }

@@ -17,6 +17,7 @@ use crate::watch;
 
 /// An etcd looks every 100 ms for watchers that are behind.
 const QUIET: Duration = Duration::from_millis(500);
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
 /// All that is retained, oldest first.
 pub async fn changes(flags: &Flags, connection: &Connection, key: Bytes) -> Result<Vec<Change>, Failure> {
@@ -89,11 +90,8 @@ async fn follow(
     let mut client = connect::watch(flags, connection.clone());
     let mut answers = connect::ask(flags, client.watch(ReceiverStream::new(stream))).await?;
     loop {
-        // An answer to a request for progress comes once this watcher has been told everything.
-        let progress = RequestUnion::ProgressRequest(pb::WatchProgressRequest {});
-        // With one on its way already, another is not needed.
-        let _ = requests.try_send(watch::wrap(progress));
-        let answer = match tokio::time::timeout(flags.command_timeout, answers.message()).await {
+        let next = asking_for_progress(&requests, answers.message());
+        let answer = match tokio::time::timeout(flags.command_timeout, next).await {
             Ok(answer) => answer?.ok_or_else(|| Failure::error("the server ended the watch"))?,
             Err(_) => return Err(Failure::deadline()),
         };
@@ -111,6 +109,21 @@ async fn follow(
         }
         if progress && revision >= goal.revision && goal.agrees(changes.last()) {
             return settle(answers, changes, goal).await.map(Followed::All);
+        }
+    }
+}
+
+/// Repeats the request until `answer` comes, because a server ignores it while the watcher catches up.
+async fn asking_for_progress<T>(
+    requests: &mpsc::Sender<pb::WatchRequest>,
+    answer: impl Future<Output = T>,
+) -> T {
+    let mut answer = std::pin::pin!(answer);
+    loop {
+        // With one on its way already, another is not needed.
+        let _ = requests.try_send(watch::wrap(RequestUnion::ProgressRequest(pb::WatchProgressRequest {})));
+        if let Ok(answer) = tokio::time::timeout(PROGRESS_INTERVAL, &mut answer).await {
+            return answer;
         }
     }
 }
@@ -145,6 +158,17 @@ mod tests {
 
     fn change(revision: i64, deleted: bool) -> Change {
         Change { deleted, ..Change::put(KeyValue { mod_revision: revision, ..KeyValue::default() }) }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_ignored_request_for_progress_is_repeated() {
+        let (requests, mut server) = mpsc::channel(2);
+        let third = async {
+            for _ in 0..3 {
+                server.recv().await;
+            }
+        };
+        tokio::time::timeout(QUIET, asking_for_progress(&requests, third)).await.unwrap();
     }
 
     #[test]
