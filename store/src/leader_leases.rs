@@ -22,8 +22,8 @@ impl LeaderLeases {
     /// A lease that is gone is not an error: its time to live is 0.
     pub async fn keep_alive(&self, id: i64) -> Result<LeaseKeepAliveResponse, Error> {
         self.context.consensus.confirm_leadership(LEASE_APPLIED_WAIT).await?;
-        // Between an election and the word of it, or once cut off, nothing is known of the lease's end: ask again.
-        let ttl = self.lessor.keep_alive(id).map_err(|NotPrimary| Error::NotLeader)?.unwrap_or(0);
+        // The caller asks again while this member cannot tell: around an election, or before a revocation is applied.
+        let ttl = self.lessor.answer_renewal(id).map_err(|NotPrimary| Error::NotLeader)?;
         self.context.mvcc.counts().lease_renewals.add(u64::from(ttl > 0));
         Ok(LeaseKeepAliveResponse { header: Some(self.context.header()), id, ttl })
     }

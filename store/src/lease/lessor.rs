@@ -121,6 +121,17 @@ impl Lessor {
         }))
     }
 
+    /// The answer to a client's renewal: the granted seconds, or 0 if the lease is gone.
+    ///
+    /// An expired lease has no answer until its revocation is applied, because the next leader would otherwise revive it.
+    pub(crate) fn answer_renewal(&self, id: i64) -> Result<i64, NotPrimary> {
+        match self.keep_alive(id)? {
+            Some(ttl_seconds) => Ok(ttl_seconds),
+            None if self.contains(id) => Err(NotPrimary),
+            None => Ok(0),
+        }
+    }
+
     /// `None` if there is no such lease.
     pub fn time_to_live(&self, id: i64, want_keys: bool) -> Option<TimeToLive> {
         self.time_to_live_at(id, want_keys, Instant::now())
@@ -226,6 +237,17 @@ mod tests {
         lessor.demote();
         assert_eq!(lessor.expired(start + 100 * SECOND, 10), Vec::<i64>::new());
         assert_eq!(lessor.keep_alive_at(7, start), Err(NotPrimary), "the lease is not gone");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_client_hears_that_its_lease_is_gone_only_once_it_is_revoked() {
+        let lessor = lessor();
+        lessor.promote(Duration::ZERO);
+        assert_eq!(lessor.answer_renewal(7), Ok(10));
+        tokio::time::advance(10 * SECOND).await;
+        assert_eq!(lessor.answer_renewal(7), Err(NotPrimary));
+        lessor.revoked(7);
+        assert_eq!(lessor.answer_renewal(7), Ok(0));
     }
 
     #[test]
