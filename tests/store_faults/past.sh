@@ -53,6 +53,9 @@ refuses 'verify needs the role root' as_ada verify
 says '^the archive was not read.*role root' as_ada history /app/a
 
 balsactl snapshot save with.db --with-archive
+ln -s with.db latest.db && mkfifo pipe
+refuses 'is a link' balsactl snapshot save latest.db
+refuses 'is a device, pipe or socket' balsactl snapshot save pipe
 balsactl snapshot restore with.db --data-dir restored
 says 'archive bytes +[1-9]' balsactl inspect restored
 

@@ -1,7 +1,7 @@
 //! Replaces a file so that readers, and the disk after a power cut, have either the old or the new content.
 //!
 //! The content goes to a draft in the same directory, which has its final mode from the start. The draft is synced and renamed, and
-//! then the directory is synced. The directory must exist.
+//! then the directory is synced. The directory must exist. A device, pipe or socket is never replaced.
 
 #![expect(clippy::disallowed_methods, reason = "async code calls the `_async` functions")]
 
@@ -47,7 +47,18 @@ pub async fn commit_async(draft: &Path, path: &Path) -> io::Result<()> {
     crate::task::spawn_blocking(move || commit(&draft, &path)).await?
 }
 
+/// Blocks. Fails if the path leads to something other than a regular file.
+pub fn check_replaceable(path: &Path) -> io::Result<()> {
+    match fs::metadata(path) {
+        Ok(found) if found.is_dir() => Err(ErrorKind::IsADirectory.into()),
+        Ok(found) if !found.is_file() => Err(io::Error::other("it is a device, pipe or socket: name a file")),
+        // The rename reports any other obstacle.
+        _ => Ok(()),
+    }
+}
+
 fn rename(draft: &Path, path: &Path) -> io::Result<()> {
+    check_replaceable(path)?;
     fs::rename(draft, path)?;
     File::open(path.with_file_name("."))?.sync_all()
 }
@@ -68,6 +79,18 @@ mod tests {
         write_via(&draft, &key, b"new", PRIVATE).unwrap();
         assert_eq!([&key, &other].map(|path| fs::read_to_string(path).unwrap()), ["new", "other"]);
         assert_eq!(fs::metadata(&key).unwrap().permissions().mode() & 0o777, PRIVATE);
+    }
+
+    #[test]
+    fn a_socket_and_a_link_to_a_device_are_kept() {
+        let folder = tempfile::tempdir().unwrap();
+        let [socket, link] = ["socket", "link"].map(|name| folder.path().join(name));
+        let _listener = std::os::unix::net::UnixListener::bind(&socket).unwrap();
+        symlink("/dev/null", &link).unwrap();
+        for path in [&socket, &link] {
+            write(path, b"new", PUBLIC).unwrap_err();
+            assert!(!path.symlink_metadata().unwrap().is_file());
+        }
     }
 
     #[test]

@@ -50,18 +50,20 @@ pub struct LogFile {
 }
 
 impl LogFile {
-    /// Makes the file and the folders above it, for the server's user alone.
+    /// Makes the file and the folders above it, for the server's user alone. A link stays, and its target is rotated. A device or
+    /// pipe is not rotated.
     pub fn open(path: &Path, rotation: Rotation) -> io::Result<LogFile> {
         if let Some(folder) = path.parent().filter(|folder| !folder.as_os_str().is_empty()) {
             fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
         }
         let file = append_to(path, 0o600)?;
-        let size_bytes = file.metadata()?.len();
+        let metadata = file.metadata()?;
+        let is_link_to_file = metadata.is_file() && path.is_symlink();
         let log = LogFile {
-            path: path.to_owned(),
-            rotation,
+            path: if is_link_to_file { path.canonicalize()? } else { path.to_owned() },
+            rotation: if metadata.is_file() { rotation } else { Rotation::default() },
             file,
-            size_bytes,
+            size_bytes: metadata.len(),
             is_torn: false,
             tidying: Arc::default(),
         };
@@ -211,6 +213,23 @@ mod tests {
             .collect();
         names.sort();
         names
+    }
+
+    #[test]
+    fn links_to_a_device_and_to_a_file_outlast_rotation() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let link = folder.path().join("link.log");
+        for (target, files) in [("/dev/null", 1), ("real.log", 3)] {
+            std::os::unix::fs::symlink(target, &link).expect("a link");
+            let mut log =
+                LogFile::open(&link, Rotation { most_bytes: 5, ..Rotation::default() }).expect("a log");
+            for line in ["one\n", "two\n"] {
+                log.write(line.as_bytes()).expect("written");
+            }
+            assert_eq!(fs::read_link(&link).expect("a link"), Path::new(target));
+            assert_eq!(names(folder.path()).len(), files);
+            fs::remove_file(&link).expect("removed");
+        }
     }
 
     #[test]

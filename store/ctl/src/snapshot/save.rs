@@ -7,6 +7,7 @@ use std::io::{IsTerminal, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
+use balsa_base::atomic_file;
 use balsa_store::snapshot_file::history;
 use balsa_store::snapshot_file::seal::SEAL_BYTES;
 use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
@@ -38,7 +39,13 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
         );
         return Err(Failure::new(BAD_ARGS, text));
     };
-    let partial = PathBuf::from(format!("{}.part", path.display()));
+    atomic_file::check_replaceable(path)
+        .map_err(|error| Failure::error(format!("could not save to {}: {error}", path.display())))?;
+    // Its target may be an earlier backup, or on a disk that is not mounted.
+    if path.is_symlink() {
+        return Err(Failure::error(format!("{} is a link: name the file itself", path.display())));
+    }
+    let partial = path.with_added_extension("part");
     let mut file = File::options()
         .write(true)
         .create(true)
@@ -49,7 +56,7 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
     let mut unfinished = Unfinished(Some(&partial));
     let version = fetch(flags, endpoint, &args, &mut file).await?;
     unfinished.0.take();
-    balsa_base::atomic_file::commit(&partial, path).map_err(|error| {
+    atomic_file::commit(&partial, path).map_err(|error| {
         io_failure(&format!("could not rename {} to {}", partial.display(), path.display()), &error)
     })?;
     say(format!("Snapshot saved at {}\n", path.display()))?;
