@@ -21,12 +21,19 @@ pub struct Revoker {
     pub election_timeout: Duration,
 }
 
+/// The terms in which this member leads now, and in which it led last.
+#[derive(Clone, Copy, Default)]
+struct Role {
+    leads_in: Option<u64>,
+    last_led_in: Option<u64>,
+}
+
 impl Revoker {
     pub async fn run(self, shutdown: CancellationToken) {
         let mut leadership = self.consensus.watch_leadership();
         let mut looks = tokio::time::interval(LEASE_EXPIRY_INTERVAL);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut leading_in = self.follow(None, &leadership.borrow_and_update().clone());
+        let mut role = self.follow(Role::default(), &leadership.borrow_and_update().clone());
         loop {
             tokio::select! {
                 biased;
@@ -36,10 +43,10 @@ impl Revoker {
                         break;
                     }
                     let now = leadership.borrow_and_update().clone();
-                    leading_in = self.follow(leading_in, &now);
+                    role = self.follow(role, &now);
                 }
                 _ = looks.tick() => {
-                    if let Some(term) = leading_in {
+                    if let Some(term) = role.leads_in {
                         self.revoke_expired(term).await;
                     }
                 }
@@ -48,16 +55,16 @@ impl Revoker {
         self.lessor.demote();
     }
 
-    /// The term in which this member leads, if it does.
-    fn follow(&self, leading_in: Option<u64>, now: &Leadership) -> Option<u64> {
+    fn follow(&self, role: Role, now: &Leadership) -> Role {
         let leads_in = now.is_leader.then_some(now.term);
-        if leads_in != leading_in {
+        if leads_in != role.leads_in {
             match leads_in {
+                Some(_) if leads_in == role.last_led_in => self.lessor.resume(self.election_timeout),
                 Some(_) => self.lessor.promote(self.election_timeout),
                 None => self.lessor.demote(),
             }
         }
-        leads_in
+        Role { leads_in, last_led_in: leads_in.or(role.last_led_in) }
     }
 
     async fn revoke_expired(&self, term: u64) {

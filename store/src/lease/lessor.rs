@@ -26,6 +26,20 @@ struct State {
     leases: BTreeMap<i64, Lease>,
     /// Only on the leader.
     expiry: Option<Expiry>,
+    /// Leases that were found expired in this member's latest term as leader. Their revocation may be in its log.
+    revoking: BTreeSet<i64>,
+}
+
+impl State {
+    fn start_deadlines(&mut self, extend: Duration, now: Instant) {
+        let left =
+            self.leases.iter().map(|(id, lease)| (*id, Duration::from_secs(lease.terms.starting_seconds())));
+        let mut expiry = Expiry::start(left, now, extend);
+        for id in &self.revoking {
+            expiry.renew(*id, Duration::ZERO, now);
+        }
+        self.expiry = Some(expiry);
+    }
 }
 
 #[derive(Debug)]
@@ -58,7 +72,7 @@ impl Lessor {
     /// Takes the leases of a state that replaces this one. A leader never does that, so there are no deadlines to keep.
     pub(crate) fn reload(&self, version: &Version) -> Result<(), BackendError> {
         let leases = read_leases(version)?;
-        *self.state.lock() = State { leases, expiry: None };
+        *self.state.lock() = State { leases, ..State::default() };
         Ok(())
     }
 
@@ -78,6 +92,7 @@ impl Lessor {
     pub(crate) fn revoked(&self, id: i64) -> Option<BTreeSet<Bytes>> {
         let mut state = self.state.lock();
         let lease = state.leases.remove(&id)?;
+        state.revoking.remove(&id);
         if let Some(expiry) = &mut state.expiry {
             expiry.remove(id);
         }
@@ -167,7 +182,10 @@ impl Lessor {
 
     /// Leases that the leader should revoke now, at most `max`; none on other members.
     pub fn expired(&self, now: Instant, max: usize) -> Vec<i64> {
-        self.state.lock().expiry.as_mut().map(|expiry| expiry.expired(now, max)).unwrap_or_default()
+        let mut state = self.state.lock();
+        let expired = state.expiry.as_mut().map(|expiry| expiry.expired(now, max)).unwrap_or_default();
+        state.revoking.extend(&expired);
+        expired
     }
 
     /// This member leads from now on. `extend` makes up for the election, during which no lease could be renewed.
@@ -176,10 +194,15 @@ impl Lessor {
     }
 
     pub fn promote_at(&self, extend: Duration, now: Instant) {
-        let state = &mut *self.state.lock();
-        let left =
-            state.leases.iter().map(|(id, lease)| (*id, Duration::from_secs(lease.terms.starting_seconds())));
-        state.expiry = Some(Expiry::start(left, now, extend));
+        let mut state = self.state.lock();
+        state.revoking.clear();
+        state.start_deadlines(extend, now);
+    }
+
+    /// This member has found its majority again, in the same term. Leases that had expired stay so, because their revocation can
+    /// still commit after a renewal. In a new term, a renewal waits for all older entries.
+    pub(crate) fn resume(&self, extend: Duration) {
+        self.state.lock().start_deadlines(extend, Instant::now());
     }
 
     /// This member leads no longer: it neither renews nor expires anything.
@@ -248,6 +271,20 @@ mod tests {
         assert_eq!(lessor.answer_renewal(7), Err(NotPrimary));
         lessor.revoked(7);
         assert_eq!(lessor.answer_renewal(7), Ok(0));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_new_term_revives_a_lease_whose_revocation_was_proposed() {
+        let lessor = lessor();
+        lessor.promote(Duration::ZERO);
+        tokio::time::advance(10 * SECOND).await;
+        assert_eq!(lessor.expired(Instant::now(), 10), vec![7]);
+        lessor.demote();
+        lessor.resume(SECOND);
+        assert_eq!(lessor.answer_renewal(7), Err(NotPrimary));
+        assert_eq!(lessor.expired(Instant::now(), 10), vec![7]);
+        lessor.promote(SECOND);
+        assert_eq!(lessor.answer_renewal(7), Ok(10));
     }
 
     #[test]
