@@ -65,9 +65,43 @@ pub fn check(data_dir: &Path) -> Result<(), ForeignData> {
     Ok(())
 }
 
+/// Whether the folder `member` holds a raft log. An empty `wal`, such as a mount point, is none.
+#[doc(hidden)]
+pub fn has_log(member: &Path) -> io::Result<bool> {
+    has_entry(&member.join("wal"), |name| wal::segment::number_of(name).is_some())
+}
+
+/// Like [`has_log`], for the state.
+pub(crate) fn has_state(member: &Path) -> io::Result<bool> {
+    has_entry(&member.join("state"), |name| name != "lost+found")
+}
+
+fn has_entry(folder: &Path, is_wanted: fn(&str) -> bool) -> io::Result<bool> {
+    if !folder.try_exists()? {
+        return Ok(false);
+    }
+    let entries = std::fs::read_dir(folder)?.collect::<io::Result<Vec<_>>>()?;
+    Ok(entries.iter().any(|entry| is_wanted(&entry.file_name().to_string_lossy())))
+}
+
+/// A link that leads nowhere usually means that a disk is not mounted.
+pub(crate) fn refuse_dangling_links(data_dir: &Path) -> io::Result<()> {
+    let folders = ["member", "member/wal", "member/snap", "member/state"].map(|name| data_dir.join(name));
+    for link in [data_dir.to_owned()].into_iter().chain(folders) {
+        if link.is_symlink() && !link.try_exists()? {
+            return Err(io::Error::other(format!(
+                "{} is a link to {}, which does not exist: mount its disk, or remove the link",
+                link.display(),
+                link.read_link()?.display()
+            )));
+        }
+    }
+    Ok(())
+}
+
 /// Without this, a member would found an empty cluster in place of the restored one.
 pub(crate) fn refuse_unfinished_restore(data_dir: &Path) -> io::Result<()> {
-    if data_dir.join(UNFINISHED_RESTORE).is_dir() && !data_dir.join("member/wal").try_exists()? {
+    if data_dir.join(UNFINISHED_RESTORE).is_dir() && !has_log(&data_dir.join("member"))? {
         return Err(io::Error::other(format!(
             "a restore into it has not finished: repeat that, or delete the folder `{UNFINISHED_RESTORE}` to start without its data"
         )));
@@ -157,6 +191,17 @@ mod tests {
             };
             assert_eq!(found, *want, "{files:?}");
         }
+    }
+
+    #[test]
+    fn a_dangling_link_is_refused_with_its_target() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let [member, disk] = ["member", "unmounted"].map(|name| dir.path().join(name));
+        std::os::unix::fs::symlink(&disk, member).expect("writable");
+        let refusal = refuse_dangling_links(dir.path()).expect_err("refused").to_string();
+        assert!(refusal.contains("unmounted, which does not exist"), "{refusal}");
+        std::fs::create_dir(&disk).expect("writable");
+        refuse_dangling_links(dir.path()).expect("accepted");
     }
 
     /// An operator may have put the log on a disk of its own before the first start.

@@ -54,7 +54,8 @@ async fn run_and_repair(
     shutdown: CancellationToken,
 ) -> Result<(), StartError> {
     let config = &settings.config;
-    repair::directory::finish(&config.data_dir)
+    data_dir::refuse_dangling_links(&config.data_dir)
+        .and_then(|()| repair::directory::finish(&config.data_dir))
         .and_then(|()| data_dir::refuse_unfinished_restore(&config.data_dir))
         .map_err(|source| StartError::DataDir { path: config.data_dir.clone(), source })?;
     data_dir::check(&config.data_dir)?;
@@ -218,20 +219,19 @@ fn with_certificates(mut config: Config) -> Result<Config, StartError> {
 
 /// Cluster id and member id: from the data directory, or worked out and written there on the first start. Before the ports
 /// are bound, so that members which start together do not wait for one another's pages.
-#[expect(clippy::disallowed_methods, reason = "runs before the member serves")]
 async fn identify(settings: &Settings, connector: &Connector) -> Result<(u64, u64), StartError> {
     let config = &settings.config;
     let dir = config.data_dir.join("member");
     let unusable = |source| StartError::DataDir { path: dir.clone(), source };
     make_private_dir(&dir).map_err(unusable)?;
+    let has_log = data_dir::has_log(&dir).map_err(unusable)?;
     if let Some(found) = id_file::read(&dir).map_err(unusable)? {
-        let is_empty = !dir.join("wal").exists() && !dir.join("state").exists();
-        if found.has_started && is_empty {
+        if found.has_started && !has_log && !data_dir::has_state(&dir).map_err(unusable)? {
             return Err(StartError::EverythingMissing { path: dir });
         }
         return Ok(found.ids);
     }
-    let ids = if dir.join("wal").exists() {
+    let ids = if has_log {
         // The file is gone, and the log is not: it checks what the flags say.
         (config.cluster_id(), config.own_id())
     } else {

@@ -12,7 +12,7 @@ use crate::load;
 /// What happens to the folder `member`, and a part of what is said.
 type Damage = (&'static str, fn(&Path) -> Result<()>, &'static str);
 
-const DAMAGES: [Damage; 5] = [
+const DAMAGES: [Damage; 7] = [
     ("the log is gone", |dir| Ok(fs::remove_dir_all(dir.join("wal"))?), "holds a state but no raft log"),
     (
         "log and state are gone",
@@ -20,6 +20,12 @@ const DAMAGES: [Damage; 5] = [
             fs::remove_dir_all(dir.join("wal"))?;
             Ok(fs::remove_dir_all(dir.join("state"))?)
         },
+        "its raft log and state are gone",
+    ),
+    ("the log's folder is empty", |dir| empty(&dir.join("wal")), "holds a state but no raft log"),
+    (
+        "both folders are empty",
+        |dir| empty(&dir.join("wal")).and(empty(&dir.join("state"))),
         "its raft log and state are gone",
     ),
     ("the id is torn", |dir| Ok(fs::write(dir.join("id"), "torn")?), "does not hold a cluster id"),
@@ -39,6 +45,12 @@ fn a_damaged_directory_ends_the_process_with_code_1() {
     let failed = |damage: &Damage| Some(format!("{}: {:#}", damage.0, one(damage).err()?));
     let failures: Vec<String> = DAMAGES.iter().filter_map(failed).collect();
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+}
+
+/// Leaves the folder as a mount point looks without its disk.
+fn empty(folder: &Path) -> Result<()> {
+    fs::remove_dir_all(folder)?;
+    Ok(fs::create_dir(folder)?)
 }
 
 fn one((_, damage, sentence): &Damage) -> Result<()> {

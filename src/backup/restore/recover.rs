@@ -21,7 +21,7 @@ use crate::cluster::settings;
 use crate::cluster::status::facts::{Health, Store};
 use crate::cluster::status::members;
 use crate::host::layout::Layout;
-use crate::host::{presence, step};
+use crate::host::step;
 use crate::machine::up::preflight;
 
 /// A member without a majority never confirms a read, so each recovery waits this long.
@@ -76,7 +76,7 @@ async fn check_and_salvage(layout: &Layout, state: &State) -> Result<Checked> {
     ensure!(
         state.identity.role.has_member()
             && state.is_voter
-            && presence::exists(&layout.member_dir().join("wal"))?,
+            && balsa_store::data_dir::has_log(&layout.member_dir())?,
         "this machine has no data of a voting store member: run balsa recover on one that has, or use balsa restore"
     );
     let client = StoreClient::new(layout, state);

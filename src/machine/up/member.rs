@@ -109,7 +109,8 @@ fn quarantine_error(Settings { layout, state, .. }: &Settings) -> Option<anyhow:
 }
 
 fn has_data(layout: &Layout) -> Result<bool> {
-    Ok(exists(&layout.member_dir().join(id_file::FILE))? || exists(&layout.member_dir().join("wal"))?)
+    Ok(exists(&layout.member_dir().join(id_file::FILE))?
+        || balsa_store::data_dir::has_log(&layout.member_dir())?)
 }
 
 /// Adds a new member as a learner and writes its ids. A member that found its ids through `--initial-cluster` would

@@ -30,6 +30,7 @@ use crate::consensus::start::{Settings, Tasks};
 use crate::consensus::wal::{self, Disk, HostDisk};
 use crate::consensus::{self, InitialMembers, MemberNode};
 use crate::context::MemberContext;
+use crate::data_dir;
 use crate::host;
 use crate::http::CorsPolicy;
 use crate::integrity::comparer::Comparer;
@@ -64,10 +65,10 @@ pub struct Ground {
 
 impl Ground {
     /// This machine, with the data directory that `config` names.
-    #[expect(clippy::disallowed_methods, reason = "runs before the member serves")]
     pub fn machine(config: &Config) -> Result<Ground, StartError> {
         let dir = member_dir(config);
-        if dir.join("state").exists() && !dir.join("wal").exists() {
+        let unusable = |source| StartError::DataDir { path: dir.clone(), source };
+        if data_dir::has_state(&dir).map_err(unusable)? && !data_dir::has_log(&dir).map_err(unusable)? {
             return Err(StartError::LogMissing { path: dir });
         }
         Ok(Ground {

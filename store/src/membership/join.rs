@@ -91,7 +91,8 @@ pub(crate) async fn survey(config: &Config, connector: &Connector) -> Result<Vec
 
 /// Returns the id of a cluster that expects this member, unless a peer confirms the cluster that the flags describe.
 pub(crate) fn expected_elsewhere(config: &Config, answers: &[RunningCluster]) -> Option<u64> {
-    let expecting = answers.iter().filter(|running| listed_as(config, running).is_some());
+    let expecting =
+        answers.iter().filter(|running| listed_as(config, running).or(awaited_as(config, running)).is_some());
     let ids: Vec<u64> = expecting.map(|running| running.cluster_id).collect();
     ids.first().copied().filter(|_| !ids.contains(&config.cluster_id()))
 }
