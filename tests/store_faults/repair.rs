@@ -260,6 +260,58 @@ fn verify_calls_a_stopped_member_unknown_and_not_different() -> Result<()> {
 }
 
 #[test]
+fn a_learner_with_prepared_folders_joins_and_is_scrubbed() -> Result<()> {
+    let members = &mut start(&[])?;
+    let remove = format!("member remove {:x}", odd_id(members)?);
+    eventually("it is removed", PATIENCE, || balsactl(members, &remove))?;
+    let add = format!("member add odd --learner --peer-urls {}", members.peer_url(ODD));
+    eventually("it is added", PATIENCE, || balsactl(members, &add))?;
+    fs::remove_dir_all(members.data_dir(ODD))?;
+    for name in ["wal", "state"] {
+        fs::create_dir_all(folder(members, ODD).join(name))?;
+    }
+    members.flags.push("--initial-cluster-state=existing");
+    members.start(ODD, None)?;
+
+    let mut command = Command::new(env!("CARGO_BIN_EXE_balsactl"));
+    command.args(["verify", "--endpoints", &[ODD, FIRST].map(|member| members.endpoint(member)).join(",")]);
+    eventually("all are scrubbed", PATIENCE, || {
+        let output = command.output()?;
+        let said = String::from_utf8(output.stderr)?;
+        ensure!(output.status.success() && !said.contains("only keys are compared"), "{said}");
+        Ok(())
+    })
+}
+
+#[test]
+fn verify_names_a_lost_quorum() -> Result<()> {
+    let members = &mut start(&[])?;
+    members.process(SECOND).stop()?;
+    eventually("the missing majority is named", PATIENCE, || {
+        let verified = balsactl(members, "verify --cluster --command-timeout 1s");
+        let said = verified.err().context("it passes")?.to_string();
+        ensure!(said.contains("a majority must run") && !said.contains("DIFFER"), "{said}");
+        Ok(())
+    })
+}
+
+#[test]
+fn a_paused_first_endpoint_does_not_hide_the_other_members() -> Result<()> {
+    let members = &mut start(&[])?;
+    members.start(ODD, None)?;
+    members.pause(FIRST)?;
+    let flags = format!("--endpoints {} --command-timeout 1s", members.endpoint(SECOND));
+    eventually("the others answer", PATIENCE, || {
+        ensure!(balsactl(members, &format!("{flags} member status"))?.contains("leader |"));
+        let said =
+            balsactl(members, &format!("{flags} verify --cluster")).err().context("it passes")?.to_string();
+        ensure!(said.contains("does not answer, so it was not scrubbed"), "{said}");
+        Ok(())
+    })?;
+    members.wake(FIRST)
+}
+
+#[test]
 fn without_a_majority_a_difference_raises_the_alarm_and_nobody_is_repaired() -> Result<()> {
     let members = &mut start(&["--auto-repair"])?;
     let old_id = odd_id(members)?;

@@ -308,3 +308,18 @@ pub async fn members(flags: &Flags, linearizable: bool) -> Result<MemberListResp
     let mut client = ClusterClient::new(any(flags).await?);
     ask(flags, client.member_list(MemberListRequest { linearizable })).await
 }
+
+/// Asks all endpoints at once for the members, and returns the first answer. This passes over a paused member, which takes
+/// connections but never answers.
+pub(crate) async fn members_from_quickest(flags: &Flags) -> Result<MemberListResponse, Failure> {
+    if flags.endpoints.is_empty() {
+        return Err(Failure::bad_args("no endpoint is given"));
+    }
+    let asked = flags.endpoints.iter().map(|endpoint| {
+        Box::pin(async move {
+            let mut client = ClusterClient::new(one(flags, endpoint).await?);
+            ask(flags, client.member_list(MemberListRequest { linearizable: false })).await
+        })
+    });
+    futures::future::select_ok(asked).await.map(|(answer, _others)| answer)
+}

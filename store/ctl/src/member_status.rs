@@ -32,13 +32,14 @@ pub async fn run(flags: &Flags) -> Result<(), Failure> {
     if !matches!(flags.format(), Format::Simple | Format::Json | Format::Table) {
         return Err(Failure::new(BAD_FEATURE, "member status is printed as simple, table or json"));
     }
-    let members = connect::members(flags, false).await?.members;
+    let members = connect::members_from_quickest(flags).await?.members;
     let mut endpoints = flags.endpoints.clone();
     endpoints.extend(members.into_iter().filter_map(|member| member.client_ur_ls.into_iter().next()));
     let answers = each(&endpoints, |endpoint| ask(flags, endpoint)).await;
     let failure = answers.iter().find_map(|(_, answer)| answer.as_ref().err());
     let answers: Vec<&Answered> = answers.iter().flat_map(|(_, answer)| answer).collect();
-    let Some(best) = answers.iter().max_by_key(|answer| answer.id == answer.leader) else {
+    let Some(best) = answers.iter().max_by_key(|answer| (answer.id == answer.leader, answer.leader != 0))
+    else {
         return Err(Failure::error(failure.map_or("no endpoint is given", |failure| &failure.text)));
     };
     let answer_of = |id| answers.iter().find(|answer| answer.id == id);
@@ -78,7 +79,14 @@ async fn ask(flags: &Flags, endpoint: &str) -> Result<Answered, Failure> {
 
 fn cells(row: &Row<'_>) -> Vec<String> {
     let Row { member, is_leader, holds_level, archive_disk_bytes } = *row;
-    let roles = [(member.is_witness, "witness"), (member.is_learner, "learner"), (is_leader, "leader")];
+    // A member publishes its name and its level together, once it has started.
+    let has_started = !member.name.is_empty();
+    let roles = [
+        (member.is_witness, "witness"),
+        (member.is_learner, "learner"),
+        (is_leader, "leader"),
+        (!has_started, "unstarted"),
+    ];
     let roles: Vec<&str> = roles.into_iter().filter_map(|(has, role)| has.then_some(role)).collect();
     vec![
         format!("{:x}", member.id),
@@ -87,8 +95,7 @@ fn cells(row: &Row<'_>) -> Vec<String> {
         or_dash(member.is_heard),
         // A new leader does not know how far a silent member is.
         or_dash(member.lag_entries.filter(|_| member.is_heard == Some(true))),
-        // A member publishes its name and its level together, once it has started.
-        or_dash((!member.name.is_empty()).then_some(member.level)),
+        or_dash(has_started.then_some(member.level)),
         or_dash(holds_level),
         or_dash(archive_disk_bytes.map(display::simple::human_size)),
     ]

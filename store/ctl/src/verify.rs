@@ -6,10 +6,10 @@ mod scrub;
 
 use balsa_wire::etcd::etcdserverpb as pb;
 
-use super::endpoint::{chosen, each, hash_kv_of, status_of};
+use super::endpoint::{each, hash_kv_of, status_of};
 use super::failure::{BAD_FEATURE, Failure};
 use super::flags::{Flags, Format};
-use super::{display, say};
+use super::{connect, display, say};
 
 /// Entries that a member may be behind the leader and still count as following: what etcd lets a server lag before it
 /// refuses requests.
@@ -31,17 +31,19 @@ struct Member {
     hash: Option<pb::HashKvResponse>,
 }
 
-/// A reason why `verify` fails.
-#[derive(Debug, PartialEq, Eq)]
+/// A reason why `verify` fails, the gravest first.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Finding {
     Differs(String),
     /// A member or a part of its data could not be compared, which proves no difference.
     Unknown(String),
+    /// It stays raised until it is disarmed, also when the members agree again.
+    Alarm(String),
 }
 
 impl Finding {
     fn text(&self) -> &str {
-        let (Finding::Differs(text) | Finding::Unknown(text)) = self;
+        let (Finding::Differs(text) | Finding::Unknown(text) | Finding::Alarm(text)) = self;
         text
     }
 
@@ -49,6 +51,7 @@ impl Finding {
         match self {
             Finding::Differs(text) => format!("DIFFER: {text}\n"),
             Finding::Unknown(text) => format!("UNKNOWN: {text}\n"),
+            Finding::Alarm(text) => format!("ALARM: {text}\n"),
         }
     }
 }
@@ -58,7 +61,7 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
     if !matches!(format, Format::Simple | Format::Json | Format::Table) {
         return Err(Failure::new(BAD_FEATURE, "verify is printed as simple, table or json"));
     }
-    let endpoints = chosen(flags, args.cluster).await?;
+    let endpoints = if args.cluster { client_urls(flags).await? } else { flags.endpoints.clone() };
     let mut findings = Vec::new();
     let mut members = Vec::new();
     for (endpoint, answer) in each(&endpoints, |endpoint| status_of(flags, endpoint)).await {
@@ -81,30 +84,60 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
     if findings.iter().any(is_denial) {
         return Err(Failure::error("verify needs the role root"));
     }
+    let leaderless = members.iter().filter(|member| member.status.leader == 0);
+    findings
+        .extend(leaderless.map(|member| Finding::Unknown(format!("{} knows no leader", member.endpoint))));
     findings.extend(judge(&members).into_iter().map(Finding::Differs));
-    findings.extend(
-        scrub::findings(flags)
-            .await
-            .unwrap_or_else(|failure| vec![Finding::Unknown(format!("the scrub failed: {}", failure.text))]),
-    );
+    findings.extend(alarms(&members));
+    findings.extend(scrub_through_one_of(flags, &members).await);
     let text = match format {
-        Format::Json => json(&members, &texts(&findings)),
+        Format::Json => json(&members, &findings),
         _ => table(&members) + &findings.iter().map(Finding::line).collect::<String>(),
     };
     say(text)?;
-    if !findings.is_empty() {
-        let verdict = if findings.iter().all(|finding| matches!(finding, Finding::Unknown(_))) {
-            "not all members could be compared"
-        } else {
-            "the members do not agree"
-        };
-        return Err(Failure::error(verdict));
+    if let Some(gravest) = findings.iter().min() {
+        return Err(Failure::error(match gravest {
+            Finding::Differs(_) => "the members do not agree",
+            Finding::Unknown(_) => "not all members could be compared",
+            Finding::Alarm(_) => {
+                "the members agree, but an alarm is raised: once its cause is gone, run `alarm disarm`"
+            }
+        }));
     }
     if format != Format::Json {
         let ids = members.iter().map(|member| member.status.header.map(|header| header.member_id));
         say(format!("the {} members agree\n", BTreeSet::from_iter(ids).len()))?;
     }
     Ok(())
+}
+
+/// Takes one member's own list, which it can give without a quorum.
+async fn client_urls(flags: &Flags) -> Result<Vec<String>, Failure> {
+    let listed = connect::members_from_quickest(flags)
+        .await
+        .map_err(|failure| failure.within(|text| format!("no endpoint lists the members: {text}")))?;
+    Ok(listed.members.into_iter().flat_map(|member| member.client_ur_ls).collect())
+}
+
+async fn scrub_through_one_of(flags: &Flags, members: &[Member]) -> Vec<Finding> {
+    let mut cause = "no member knows a leader: a majority must run and reach each other".to_owned();
+    for member in members.iter().filter(|member| member.status.leader != 0) {
+        match scrub::findings(flags, &member.endpoint).await {
+            Ok(findings) => return findings,
+            Err(failure) if is_learner(&failure) => {
+                cause = "only learners answer: give the endpoint of a voting member".to_owned();
+            }
+            Err(failure) => return vec![Finding::Unknown(format!("the scrub failed: {}", failure.text))],
+        }
+    }
+    vec![Finding::Unknown(format!("nothing was scrubbed, because {cause}"))]
+}
+
+/// A status lists the whole cluster's alarms as errors, beside a missing leader.
+fn alarms(members: &[Member]) -> impl Iterator<Item = Finding> {
+    let errors = BTreeSet::from_iter(members.iter().flat_map(|member| &member.status.errors));
+    let alarms = errors.into_iter().filter(|error| *error != balsa_store::Error::NoLeader.text());
+    alarms.cloned().map(Finding::Alarm)
 }
 
 /// Hashes of all members at the greatest revision that all of them have, if they can be compared.
@@ -115,6 +148,7 @@ async fn hash(flags: &Flags, members: &mut [Member], findings: &mut Vec<Finding>
         let answers = each(&endpoints, |endpoint| hash_kv_of(flags, endpoint, revision)).await;
         let mut failed = Vec::new();
         for (member, (endpoint, answer)) in members.iter_mut().zip(answers) {
+            member.hash = None;
             match answer {
                 Ok(hash) => member.hash = Some(hash),
                 Err(failure) if is_learner(&failure) => {}
@@ -157,26 +191,22 @@ fn revision(status: &pb::StatusResponse) -> i64 {
 /// What does not fit together; empty if all does.
 fn judge(members: &[Member]) -> Vec<String> {
     let mut findings = Vec::new();
-    let distinct = |of: &dyn Fn(&Member) -> String| {
-        let mut values: Vec<String> = members.iter().map(of).collect();
-        values.sort();
-        values.dedup();
-        values
-    };
-    let mut same = |what: &str, of: &dyn Fn(&Member) -> String| {
-        let values = distinct(of);
+    let mut same = |what: &str, of: &dyn Fn(&Member) -> Option<String>| {
+        let values = BTreeSet::from_iter(members.iter().filter_map(of));
         if values.len() > 1 {
-            findings.push(format!("{what}: {}", values.join(" and ")));
+            findings.push(format!("{what}: {}", Vec::from_iter(values).join(" and ")));
         }
     };
-    same("cluster ids", &|member| {
-        format!("{:x}", member.status.header.map_or(0, |header| header.cluster_id))
-    });
-    same("leaders", &|member| format!("{:x}", member.status.leader));
-    same("raft terms", &|member| member.status.raft_term.to_string());
-    let hashes = BTreeSet::from_iter(members.iter().filter_map(|member| Some(member.hash?.hash.to_string())));
-    if hashes.len() > 1 {
-        findings.push(format!("hashes at one revision: {}", Vec::from_iter(hashes).join(" and ")));
+    same("cluster ids", &|member| Some(format!("{:x}", member.status.header?.cluster_id)));
+    same("leaders", &|Member { status, .. }| (status.leader != 0).then(|| format!("{:x}", status.leader)));
+    same("raft terms", &|Member { status, .. }| (status.leader != 0).then(|| status.raft_term.to_string()));
+    // A hash covers the versions since the member's last compaction.
+    for compacted in
+        BTreeSet::from_iter(members.iter().filter_map(|member| Some(member.hash?.compact_revision)))
+    {
+        same("hashes at one revision", &|member| {
+            member.hash.filter(|hash| hash.compact_revision == compacted).map(|hash| hash.hash.to_string())
+        });
     }
     let newest = members.iter().map(|member| member.status.raft_applied_index).max().unwrap_or(0);
     for Member { endpoint, status, .. } in members {
@@ -184,10 +214,6 @@ fn judge(members: &[Member]) -> Vec<String> {
         if lag > MAX_LAG {
             findings.push(format!("{endpoint} is {lag} entries behind"));
         }
-        if status.leader == 0 {
-            findings.push(format!("{endpoint} knows no leader"));
-        }
-        findings.extend(status.errors.iter().map(|error| format!("{endpoint} reports: {error}")));
     }
     findings
 }
@@ -221,7 +247,7 @@ fn table(members: &[Member]) -> String {
     display::table::draw(&head, members.iter().map(row).collect())
 }
 
-fn json(members: &[Member], findings: &[&str]) -> String {
+fn json(members: &[Member], findings: &[Finding]) -> String {
     let row = |Member { endpoint, status, hash }: &Member| {
         serde_json::json!({
             "endpoint": endpoint,
@@ -236,8 +262,8 @@ fn json(members: &[Member], findings: &[&str]) -> String {
         })
     };
     let rows: Vec<_> = members.iter().map(row).collect();
-    serde_json::json!({ "agree": findings.is_empty(), "findings": findings, "members": rows }).to_string()
-        + "\n"
+    let agree = findings.iter().all(|finding| matches!(finding, Finding::Alarm(_)));
+    serde_json::json!({ "agree": agree, "findings": texts(findings), "members": rows }).to_string() + "\n"
 }
 
 #[cfg(test)]
@@ -257,6 +283,15 @@ mod tests {
             },
             hash: Some(pb::HashKvResponse { hash, ..Default::default() }),
         }
+    }
+
+    #[test]
+    fn neither_an_alarm_nor_a_missed_compaction_is_a_difference() {
+        let mut members = [member("a", 2, 10, 5), member("b", 2, 10, 6)];
+        members[0].hash.as_mut().unwrap().compact_revision = 4;
+        members.iter_mut().for_each(|member| member.status.errors = vec!["alarm:NOSPACE".into()]);
+        assert_eq!(judge(&members), [""; 0]);
+        assert_eq!(Vec::from_iter(alarms(&members)), [Finding::Alarm("alarm:NOSPACE".into())]);
     }
 
     #[test]

@@ -56,6 +56,11 @@ struct Goal {
 }
 
 impl Goal {
+    /// Whether no change that belongs to the history can follow this one.
+    fn is_reached(self, last: Option<&Change>) -> bool {
+        last.is_some_and(|last| last.kv.mod_revision >= self.newest.unwrap_or(self.revision))
+    }
+
     /// Whether a history that ends like this is whole, as far as the key's own state can tell.
     fn agrees(self, last: Option<&Change>) -> bool {
         match (self.newest, last) {
@@ -104,7 +109,7 @@ async fn follow(
         let progress = answer.events.is_empty() && !answer.created;
         let revision = answer.header.as_ref().map_or(0, |header| header.revision);
         changes.extend(answer.events.into_iter().filter_map(change));
-        if goal.newest.is_some() && goal.agrees(changes.last()) {
+        if goal.is_reached(changes.last()) {
             return Ok(Followed::All(up_to(changes, goal)));
         }
         if progress && revision >= goal.revision && goal.agrees(changes.last()) {
@@ -134,7 +139,9 @@ async fn settle(
     mut changes: Vec<Change>,
     goal: Goal,
 ) -> Result<Vec<Change>, Failure> {
-    while let Ok(answer) = tokio::time::timeout(QUIET, answers.message()).await {
+    while !goal.is_reached(changes.last())
+        && let Ok(answer) = tokio::time::timeout(QUIET, answers.message()).await
+    {
         let Some(answer) = answer? else { break };
         changes.extend(answer.events.into_iter().filter_map(change));
     }
@@ -179,5 +186,7 @@ mod tests {
         let gone = Goal { revision: 9, newest: None };
         assert!(gone.agrees(None) && gone.agrees(Some(&change(4, true))));
         assert!(!gone.agrees(Some(&change(4, false))));
+        assert!(gone.is_reached(Some(&change(10, false))), "the key was created meanwhile");
+        assert!(!gone.is_reached(Some(&change(4, true))));
     }
 }

@@ -74,7 +74,7 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
 
 /// All members at once, each at its first client URL.
 async fn look(flags: &Flags) -> Result<Sample, Failure> {
-    let mut members = connect::members(flags, false).await?.members;
+    let mut members = connect::members_from_quickest(flags).await?.members;
     // A witness publishes no client URL; `member status` shows it.
     members.retain(|member| !witness::is_witness(&member.name, &member.client_ur_ls));
     let (names, endpoints): (Vec<String>, Vec<String>) = members

@@ -17,15 +17,16 @@ use crate::flags::Flags;
 const POLL: Duration = Duration::from_millis(100);
 /// A member may take this many times as long as the quickest, plus `--command-timeout`.
 const SLOWEST_FACTOR: u32 = 10;
+const TOO_OLD: &str = "a scrub needs cluster version";
 
 /// Returns what is wrong. It says on stderr if the cluster cannot scrub.
-pub(super) async fn findings(flags: &Flags) -> Result<Vec<Finding>, Failure> {
-    let mut client = AdminClient::new(connect::any(flags).await?);
+pub(super) async fn findings(flags: &Flags, endpoint: &str) -> Result<Vec<Finding>, Failure> {
+    let mut client = AdminClient::new(connect::one(flags, endpoint).await?);
     let began = Instant::now();
     let started = timeout(flags.command_timeout, client.start_scrub(StartScrubRequest {})).await;
     let position = match started.map_err(|_| Failure::deadline())? {
         Ok(position) => position.into_inner(),
-        Err(status) if matches!(status.code(), Code::Unimplemented | Code::FailedPrecondition) => {
+        Err(status) if status.code() == Code::Unimplemented || status.message().starts_with(TOO_OLD) => {
             eprintln!(
                 "only keys are compared: leases, users and the archive need a Balsa store of cluster version 3"
             );
@@ -42,7 +43,7 @@ pub(super) async fn findings(flags: &Flags) -> Result<Vec<Finding>, Failure> {
         for member in members.iter_mut().filter(|member| is_pending(member)) {
             member.result = news.iter().find(|new| new.id == member.id).and_then(|new| new.result.clone());
         }
-        if members.iter().any(|member| digest(member).is_some()) {
+        if members.iter().any(|member| outcome(member).is_some() && !is_pending(member)) {
             deadline.get_or_insert(Instant::now() + began.elapsed() * SLOWEST_FACTOR + flags.command_timeout);
         }
     }
