@@ -1,6 +1,15 @@
 # shellcheck shell=bash
 # ./dev test. Cargo builds the test binaries, and suites/runner runs them as tests/plan.toml says.
 
+# one_at_a_time ARGUMENTS-OF-DEV: two runs would delete each other's results. The lock is flock's own, so no leftover process keeps it.
+one_at_a_time() {
+  [ -z "${BALSA_TEST_LOCKED:-}" ] || return 0
+  local lock=$CARGO_TARGET_DIR/test.lock
+  mkdir -p "$CARGO_TARGET_DIR"
+  flock --nonblock "$lock" true || say "waiting for another ./dev test"
+  BALSA_TEST_LOCKED=1 BALSA_BIN_DIR=$GIVEN_BIN_DIR exec flock --close "$lock" ./dev "$@"
+}
+
 # run_tests [--all] [--unit] [FILTER] [CARGO-FLAGS] [-- FLAGS-OF-THE-TEST-BINARIES]
 run_tests() {
   local unit="" filter="" runner_flags=() cargo_flags=()
