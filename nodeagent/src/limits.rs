@@ -149,6 +149,8 @@ pub const DEAD_CONTAINERS_KEPT: usize = 1;
 
 /// What a container may say on its way out, per container (stock limit).
 pub const TERMINATION_MESSAGE_BYTES: usize = 4096;
+/// A pod's status has this much for the messages of all its containers, in equal shares (stock limit).
+pub(crate) const POD_TERMINATION_MESSAGES_BYTES: usize = 12 * 1024;
 /// With `FallbackToLogsOnError`: the log's tail (stock: 2048 bytes or 80 lines).
 pub const TERMINATION_LOG_BYTES: usize = 2048;
 pub const TERMINATION_LOG_LINES: usize = 80;

@@ -16,14 +16,20 @@ use nix::mount::{MntFlags, MsFlags, mount, umount2};
 
 /// Mounts once; `size_bytes` none: the kernel's default of half the memory.
 pub fn tmpfs(path: &Path, size_bytes: Option<i64>) -> io::Result<()> {
+    tmpfs_for_group(path, size_bytes, None)
+}
+
+/// New files inherit `group`. A tmpfs that is mounted already keeps its size, owner and mode.
+pub(crate) fn tmpfs_for_group(path: &Path, size_bytes: Option<i64>, group: Option<u32>) -> io::Result<()> {
     if is_mount_point(path)? {
         return Ok(());
     }
     let size = size_bytes.map(|size| format!("size={size},")).unwrap_or_default();
+    let options = size + &group.map(|group| format!("gid={group},mode=3777,")).unwrap_or_default();
     let flags = MsFlags::MS_NODEV | MsFlags::MS_NOSUID;
     let with = |options: &str| mount(Some("tmpfs"), path, Some("tmpfs"), flags, Some(options));
     // Secrets must not reach the swap space. Kernels before 6.4 refuse the option.
-    Ok(with(&format!("{size}noswap")).or_else(|_| with(size.trim_end_matches(',')))?)
+    Ok(with(&format!("{options}noswap")).or_else(|_| with(options.trim_end_matches(',')))?)
 }
 
 /// One file system: what is mounted below `source` stays there.

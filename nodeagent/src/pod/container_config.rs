@@ -76,7 +76,8 @@ fn environment(variables: &BTreeMap<String, String>) -> Vec<api::KeyValue> {
 }
 
 pub fn termination_message_path(container: &Container) -> &str {
-    container.termination_message_path.as_deref().unwrap_or("/dev/termination-log")
+    let path = container.termination_message_path.as_deref();
+    path.filter(|path| !path.is_empty()).unwrap_or("/dev/termination-log")
 }
 
 fn labels(input: &ContainerInput<'_>) -> HashMap<String, String> {
@@ -105,7 +106,7 @@ fn mounts(input: &ContainerInput<'_>) -> Vec<api::Mount> {
         mounts.push(bind("/etc/hosts", input.paths.etc_hosts(uid)));
     }
     let message = input.paths.termination_message(uid, &input.container.name, input.attempt);
-    mounts.push(bind(termination_message_path(input.container), message));
+    mounts.push(bind(&absolute(termination_message_path(input.container)), message));
     mounts
 }
 

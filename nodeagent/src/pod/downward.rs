@@ -61,8 +61,39 @@ fn subscript(pod: &Pod, path: &str) -> Result<String, Error> {
 
 /// One `key="value"` per line, sorted, with Go's quoting.
 fn lines(map: Option<&std::collections::BTreeMap<String, String>>) -> String {
-    let quoted = map.into_iter().flatten().map(|(key, value)| format!("{key}={}", serde_json::json!(value)));
-    quoted.collect::<Vec<_>>().join("\n")
+    let lines = map.into_iter().flatten().map(|(key, value)| format!("{key}={}", quoted(value)));
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+/// As Go's `strconv.Quote`.
+fn quoted(text: &str) -> String {
+    const NAMED: [(char, char); 9] = [
+        ('"', '"'),
+        ('\\', '\\'),
+        ('\x07', 'a'),
+        ('\x08', 'b'),
+        ('\x0c', 'f'),
+        ('\n', 'n'),
+        ('\r', 'r'),
+        ('\t', 't'),
+        ('\x0b', 'v'),
+    ];
+    let mut quoted = String::from('"');
+    for character in text.chars() {
+        match (NAMED.iter().find(|(named, _)| *named == character), u32::from(character)) {
+            (Some((_, name)), _) => quoted.extend(['\\', *name]),
+            (None, code) if character.is_ascii_control() => quoted += &format!("\\x{code:02x}"),
+            (None, _) if character.is_ascii() || is_printable(character) => quoted.push(character),
+            (None, code @ ..=0xffff) => quoted += &format!("\\u{code:04x}"),
+            (None, code) => quoted += &format!("\\U{code:08x}"),
+        }
+    }
+    quoted + "\""
+}
+
+/// Rust escapes the same Unicode categories as Go, and also a combining mark that follows no letter.
+fn is_printable(character: char) -> bool {
+    format!("a{character}").escape_debug().count() == 2
 }
 
 pub fn resource(
@@ -103,4 +134,14 @@ pub fn resource(
 
 fn div_ceil(value: i64, divisor: i64) -> i64 {
     value / divisor.max(1) + i64::from(value % divisor.max(1) > 0)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn values_are_quoted_as_in_go() {
+        assert_eq!(super::quoted("it's \"a\\b\"\n\x07\x1b\x7f"), r#""it's \"a\\b\"\n\a\x1b\x7f""#);
+        assert_eq!(super::quoted("\u{a0}\u{200b}\u{f0000}"), r#""\u00a0\u200b\U000f0000""#);
+        assert_eq!(super::quoted("üe\u{301}🙂"), "\"üe\u{301}🙂\"");
+    }
 }

@@ -1,6 +1,8 @@
 //! The `/etc/hosts` of a pod's containers.
 
+use std::fs::Permissions;
 use std::io;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use k8s_openapi::api::core::v1::Pod;
@@ -67,5 +69,6 @@ pub fn write(path: &Path, content: &str) -> io::Result<()> {
     if regular_file::has_content(path, content.as_bytes()) {
         return Ok(());
     }
-    regular_file::overwrite(path, content.as_bytes()).map(drop)
+    // Under a strict umask, only root could resolve these names.
+    regular_file::overwrite(path, content.as_bytes())?.set_permissions(Permissions::from_mode(0o644))
 }

@@ -171,16 +171,18 @@ pub(crate) fn with_overhead(pod: &Pod, side: Side) -> Amounts {
     amounts
 }
 
-/// The pod's group has a limit only if the pod or every container has one. The overhead of its RuntimeClass comes on top.
-pub fn pod_limits(pod: &Pod, node: NodeResources) -> PodLimits {
-    let limits = with_overhead(pod, Side::Limits);
-    let limit = |name: &str| {
-        let is_set = match facts::limit(facts::spec(pod).resources.as_ref(), name) {
-            Some(of_pod) => !of_pod.is_zero(),
-            None => facts::all_containers(pod).all(|it| set_limit(it.resources.as_ref(), name).is_some()),
-        };
-        limits.get(name).filter(|_| is_set)
+/// A pod has a limit only if it or every container has one. The overhead of its RuntimeClass comes on top.
+pub(crate) fn pod_limit(pod: &Pod, name: &str) -> Option<Quantity> {
+    let is_set = match facts::limit(facts::spec(pod).resources.as_ref(), name) {
+        Some(of_pod) => !of_pod.is_zero(),
+        None => facts::all_containers(pod).all(|it| set_limit(it.resources.as_ref(), name).is_some()),
     };
+    with_overhead(pod, Side::Limits).remove(name).filter(|_| is_set)
+}
+
+/// The limits of the pod's group.
+pub fn pod_limits(pod: &Pod, node: NodeResources) -> PodLimits {
+    let limit = |name: &str| pod_limit(pod, name);
     let millis = match facts::qos_class(pod) {
         QosClass::BestEffort => 0,
         QosClass::Guaranteed | QosClass::Burstable => {

@@ -42,6 +42,19 @@ pub fn build(input: &SandboxInput<'_>) -> api::PodSandboxConfig {
     }
 }
 
+/// Only `setHostnameAsFQDN` can make the name too long. The runtime would say no more than "invalid argument".
+pub(crate) fn check_hostname(config: &api::PodSandboxConfig) -> Result<(), String> {
+    const KERNEL_BYTES: usize = 64;
+    let (name, length) = (&config.hostname, config.hostname.len());
+    if length <= KERNEL_BYTES {
+        return Ok(());
+    }
+    Err(format!(
+        "FQDN {name} is too long ({KERNEL_BYTES} characters is the max, {length} characters requested): \
+         shorten hostname or subdomain, or remove setHostnameAsFQDN"
+    ))
+}
+
 fn labels(pod: &Pod) -> HashMap<String, String> {
     let own = pod.metadata.labels.iter().flatten().map(|(k, v)| (k.clone(), v.clone()));
     own.chain(identity(pod)).collect()

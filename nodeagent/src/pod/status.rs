@@ -5,8 +5,8 @@
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{
     Container as Spec, ContainerState, ContainerStateRunning, ContainerStateTerminated,
-    ContainerStateWaiting, ContainerStatus, ContainerUser, HostIP, LinuxContainerUser, PodCondition, PodIP,
-    PodStatus, VolumeMount, VolumeMountStatus,
+    ContainerStateWaiting, ContainerStatus, ContainerUser, HostIP, LinuxContainerUser, Pod, PodCondition,
+    PodIP, PodStatus, VolumeMount, VolumeMountStatus,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
@@ -138,7 +138,7 @@ fn container_status(
     status.restart_count = i32::try_from(container.attempt).unwrap_or(i32::MAX);
     status.started = Some(is_started(world, spec, container));
     status.ready = is_ready(world, spec, container);
-    let terminated = |container: &Container| terminated(container, id_of(container));
+    let terminated = |container: &Container| terminated(world.pod, container, id_of(container));
     match (container.state, plan.waiting.get(&spec.name)) {
         (State::Running, _) => status.state = Some(running(container)),
         (State::Exited, None) => status.state = Some(terminated(container)),
@@ -237,7 +237,11 @@ fn waiting_for(world: &World<'_>, plan: &Plan, spec: &Spec) -> ContainerState {
     }
 }
 
-fn terminated(container: &Container, container_id: String) -> ContainerState {
+fn terminated(pod: &Pod, container: &Container, container_id: String) -> ContainerState {
+    let count =
+        facts::all_containers(pod).count() + facts::spec(pod).ephemeral_containers.iter().flatten().count();
+    let share = crate::limits::POD_TERMINATION_MESSAGES_BYTES / count.max(1);
+    let message = &container.message[..container.message.floor_char_boundary(share)];
     let reason = match container.reason.as_str() {
         "" if container.exit_code == 0 => "Completed",
         "" => "Error",
@@ -248,7 +252,7 @@ fn terminated(container: &Container, container_id: String) -> ContainerState {
         exit_code: container.exit_code,
         signal: None,
         reason: Some(reason.to_owned()),
-        message: Some(container.message.clone()).filter(|message| !message.is_empty()),
+        message: Some(message.to_owned()).filter(|message| !message.is_empty()),
         started_at: container.started_at.map(Time),
         finished_at: container.finished_at.map(Time),
     };

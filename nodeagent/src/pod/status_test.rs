@@ -197,3 +197,15 @@ fn a_status_has_one_address_per_family_and_takes_no_final_end_back() {
     assert_eq!(json!(ended.pod_ips), json!([{ "ip": "10.0.0.2" }, { "ip": "fd00::2" }]));
     assert_eq!(status_with(State::Created, &ended).container_statuses, ended.container_statuses);
 }
+
+#[test]
+fn the_containers_share_12_kib_for_their_termination_messages() {
+    let mut pod = pod("Never", false);
+    let containers = &mut pod.spec.as_mut().unwrap().containers;
+    containers.extend((1..12).map(|at| serde_json::from_value(json!({ "name": format!("x{at}") })).unwrap()));
+    let ended = Container { message: "€".repeat(1000), ..container(State::Exited, 1) };
+    let observed = Observed { sandboxes: Vec::new(), containers: vec![ended] };
+    let world = World { pod: &pod, observed: &observed, memory: &memory(), now: now() };
+    let status = json!(compute(&world, &plan(&world), &NodeSide::default(), &PodStatus::default()));
+    assert_eq!(status["containerStatuses"][0]["state"]["terminated"]["message"], "€".repeat(341));
+}

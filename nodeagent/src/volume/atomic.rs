@@ -13,7 +13,7 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::os::unix::fs::{PermissionsExt, chown, symlink};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
@@ -24,41 +24,57 @@ use crate::remove_tree::remove_tree;
 const DATA: &str = "..data";
 const DATA_NEW: &str = "..data_tmp";
 
-/// True if anything changed.
+/// True if anything changed. It also completes a write that was interrupted.
 pub fn write(volume: &Path, files: &Files, group: Option<u32>) -> io::Result<bool> {
     let current = std::fs::read_link(volume.join(DATA)).ok();
-    if let Some(current) = &current
-        && holds_exactly(&volume.join(current), files)
-    {
-        link_names(volume, files)?;
-        return Ok(false);
-    }
+    let is_current = current.as_ref().is_some_and(|current| holds_exactly(&volume.join(current), files));
+    let swapped = if is_current { Ok(()) } else { swap(volume, files, group) };
+    // Also after a failure: on a full disk, each attempt would leave a folder.
+    let removed = remove_unused_folders(volume);
+    swapped?;
+    link_names(volume, files)?;
+    remove_stale_names(volume, files)?;
+    removed.map(|()| !is_current)
+}
+
+pub(super) fn is_filled(volume: &Path) -> io::Result<bool> {
+    volume.join(DATA).try_exists()
+}
+
+fn swap(volume: &Path, files: &Files, group: Option<u32>) -> io::Result<()> {
     let folder = Timestamp::now().strftime("..%Y_%m_%d_%H_%M_%S.%9f").to_string();
     fill(&volume.join(&folder), files, group)?;
     let staged = volume.join(DATA_NEW);
     std::fs::remove_file(&staged).ok();
     symlink(&folder, &staged)?;
-    std::fs::rename(&staged, volume.join(DATA))?;
-    link_names(volume, files)?;
-    remove_stale_names(volume, files)?;
-    // Ours begin with two dots and are no path.
-    if let Some(old) = current.as_deref().and_then(Path::to_str).filter(|old| is_ours(old)) {
-        remove_tree(&volume.join(old)).ok();
-    }
-    Ok(true)
+    std::fs::rename(&staged, volume.join(DATA))
 }
 
-fn is_ours(folder: &str) -> bool {
-    folder.len() > 2 && folder.starts_with("..") && !folder.contains('/')
+fn remove_unused_folders(volume: &Path) -> io::Result<()> {
+    let current = match std::fs::read_link(volume.join(DATA)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => PathBuf::new(),
+        read => read?,
+    };
+    for entry in std::fs::read_dir(volume)? {
+        let name = entry?.file_name();
+        let is_ours = matches!(name.as_encoded_bytes(), [b'.', b'.', b'0'..=b'9', ..]);
+        if is_ours && name != current.as_os_str() {
+            // The next write tries again.
+            remove_tree(&volume.join(name)).ok();
+        }
+    }
+    Ok(())
 }
 
 fn fill(folder: &Path, files: &Files, group: Option<u32>) -> io::Result<()> {
+    // A folder sorts before the folders in it.
+    let folders: BTreeSet<_> = files.keys().flat_map(|path| Path::new(path).ancestors().skip(1)).collect();
     make_dir(folder, group)?;
+    for inner in folders.into_iter().filter(|inner| !inner.as_os_str().is_empty()) {
+        make_dir(&folder.join(inner), group)?;
+    }
     for (path, file) in files {
         let target = folder.join(path);
-        if let Some(parent) = target.parent().filter(|parent| *parent != folder) {
-            std::fs::create_dir_all(parent)?;
-        }
         std::fs::write(&target, &file.content)?;
         chown(&target, file.owner, group)?;
         // Members of fsGroup may read what the owner may read.
@@ -68,10 +84,12 @@ fn fill(folder: &Path, files: &Files, group: Option<u32>) -> io::Result<()> {
     Ok(())
 }
 
+/// The mode does not depend on the agent's umask.
 fn make_dir(folder: &Path, group: Option<u32>) -> io::Result<()> {
     std::fs::create_dir(folder)?;
     chown(folder, None, group)?;
-    std::fs::set_permissions(folder, std::fs::Permissions::from_mode(0o755))
+    let mode = if group.is_some() { 0o2755 } else { 0o755 };
+    std::fs::set_permissions(folder, std::fs::Permissions::from_mode(mode))
 }
 
 fn holds_exactly(folder: &Path, files: &Files) -> bool {
@@ -98,21 +116,24 @@ fn names(files: &Files) -> BTreeSet<&str> {
     files.keys().filter_map(|path| path.split('/').next()).collect()
 }
 
+/// A mount point, or the folder that was made for a subPath, keeps its name.
 fn link_names(volume: &Path, files: &Files) -> io::Result<()> {
     for name in names(files) {
-        let link = volume.join(name);
-        if !link.is_symlink() {
-            symlink(Path::new(DATA).join(name), link)?;
+        match symlink(Path::new(DATA).join(name), volume.join(name)) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+            linked => linked?,
         }
     }
     Ok(())
 }
 
+/// Removes only links: without its mount point, a container would lose the volume that is mounted there.
 fn remove_stale_names(volume: &Path, files: &Files) -> io::Result<()> {
     let names = names(files);
-    for entry in std::fs::read_dir(volume)?.flatten() {
+    for entry in std::fs::read_dir(volume)? {
+        let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
-        if !name.starts_with("..") && !names.contains(name.as_str()) {
+        if entry.file_type()?.is_symlink() && !name.starts_with("..") && !names.contains(name.as_str()) {
             std::fs::remove_file(entry.path())?;
         }
     }
@@ -144,5 +165,31 @@ mod tests {
         assert_ne!(std::fs::read_link(path.join(DATA)).unwrap(), first);
         assert_eq!(std::fs::read_to_string(path.join("a")).unwrap(), "3");
         assert!(!path.join("dir").exists() && !path.join(&first).exists());
+    }
+
+    #[test]
+    fn failed_and_interrupted_writes_leave_nothing() {
+        let volume = tempfile::tempdir().unwrap();
+        let path = volume.path();
+        let count = || path.read_dir().unwrap().count();
+        write(path, &files(&[("a", "1")]), None).unwrap();
+        write(path, &files(&[("b", "a file"), ("b/c", "and a folder")]), None).unwrap_err();
+        assert_eq!((count(), std::fs::read_to_string(path.join("a")).unwrap()), (3, "1".to_owned()));
+
+        swap(path, &files(&[("b", "2")]), None).unwrap();
+        write(path, &files(&[("b", "2")]), None).unwrap();
+        assert_eq!((count(), std::fs::read_to_string(path.join("b")).unwrap()), (3, "2".to_owned()));
+    }
+
+    #[test]
+    fn mount_points_outlive_an_update() {
+        let volume = tempfile::tempdir().unwrap();
+        let path = volume.path();
+        std::fs::create_dir(path.join("folder")).unwrap();
+        std::fs::write(path.join("file"), "").unwrap();
+        for pairs in [[("a", "1")], [("folder", "2")]] {
+            assert!(write(path, &files(&pairs), None).unwrap());
+            assert!(path.join("folder").is_dir() && path.join("file").is_file());
+        }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use balsa_wire::cri;
 use k8s_openapi::api::core::v1::{Container, Pod, VolumeMount};
 
-use super::{Error, Mounted, Reason, Volumes, sub_path};
+use super::{Error, Mounted, Reason, Volumes, files, io, nested, sub_path};
 use crate::limits;
 use crate::pod::container_config::BoundMount;
 use crate::pod::expand::{expand, expanded_len};
@@ -49,8 +49,22 @@ impl Volumes {
                 propagation: mount.mount_propagation.clone(),
             });
         }
+        make_nested_mount_points(pod, container, &bound)?;
         Ok(bound)
     }
+}
+
+fn make_nested_mount_points(pod: &Pod, container: &Container, bound: &[BoundMount]) -> Result<(), Error> {
+    let volumes = facts::spec(pod).volumes.as_deref().unwrap_or_default();
+    for (mount, outer) in container.volume_mounts.iter().flatten().zip(bound) {
+        let is_whole = [&mount.sub_path, &mount.sub_path_expr].into_iter().flatten().all(String::is_empty);
+        if is_whole && volumes.iter().any(|volume| volume.name == mount.name && files::is_of_files(volume)) {
+            nested::make_mount_points(outer, bound)
+                .map_err(io("create a mount point in", &outer.host_path))
+                .map_err(|reason| Error { volume: mount.name.clone(), reason })?;
+        }
+    }
+    Ok(())
 }
 
 /// A variable without a value is an error: pods that were meant to have a folder each would share one.

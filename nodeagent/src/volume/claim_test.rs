@@ -14,7 +14,7 @@ use super::testing::{Api, claiming, pod};
 use crate::host::mounts;
 
 /// The runtime's threads inherit the namespace.
-fn with_mounts(test: impl AsyncFnOnce(&Path) + Send + 'static) {
+pub(super) fn with_mounts(test: impl AsyncFnOnce(&Path) + Send + 'static) {
     in_own_namespace(|root| {
         tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(test(root))
     });

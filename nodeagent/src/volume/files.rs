@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use k8s_openapi::api::core::v1::Volume;
 
 use super::payload::CollectError;
-use super::{Mounted, Reason, Site, Volumes, atomic, io, make_dir, payload};
+use super::{Mounted, Reason, Site, Volumes, atomic, empty_dir, io, make_dir, payload};
 use crate::host::mounts;
 
 const CONFIG_MAP: &str = "kubernetes.io~configmap";
@@ -17,6 +17,11 @@ pub fn is_of_files(volume: &Volume) -> bool {
         || volume.secret.is_some()
         || volume.downward_api.is_some()
         || volume.projected.is_some()
+}
+
+pub fn has_token(volume: &Volume) -> bool {
+    let mut sources = volume.projected.iter().flat_map(|projected| projected.sources.iter().flatten());
+    sources.any(|source| source.service_account_token.is_some())
 }
 
 /// `None`: the volume is of another type.
@@ -43,6 +48,10 @@ pub async fn set_up(
         // Secrets must never reach a disk.
         if kind != CONFIG_MAP {
             mounts::tmpfs(&path, None).map_err(io("mount tmpfs at", &path))?;
+        }
+        // Only once, because a change of the mode wakes the programs that watch the volume.
+        if !atomic::is_filled(&path).map_err(io("look into", &path))? {
+            empty_dir::open_to_all(&path, group).map_err(io("set the mode of", &path))?;
         }
         atomic::write(&path, &payload.files, group).map_err(io("write", &path))?;
         Ok(Some(path))

@@ -9,7 +9,7 @@
 //! | `csi` | staged and published | republished, expanded | unpublished and unstaged |
 //! | `image` | mounted through the runtime | | unmounted through the runtime |
 //!
-//! `claim` leads from a claim to one of these. `bind` and [`sub_path`] give them to a container.
+//! `claim` leads from a claim to one of these. `bind`, `nested` and [`sub_path`] give them to a container.
 //!
 //! Promised: a second set-up changes nothing that is right already, so a restarted agent repeats it below running containers.
 //! A tear-down needs only the folders `pods/UID/volumes/KIND/NAME`, and deletes files only in kinds that the agent filled.
@@ -27,6 +27,7 @@ pub mod host_path;
 pub(crate) mod image;
 mod local;
 pub(crate) mod locks;
+mod nested;
 mod nfs;
 mod ownership;
 pub mod payload;
@@ -42,6 +43,8 @@ pub(crate) mod usage;
 
 #[cfg(test)]
 mod claim_test;
+#[cfg(test)]
+mod files_test;
 #[cfg(test)]
 pub(crate) mod mounts_test;
 #[cfg(test)]
@@ -155,6 +158,11 @@ impl Volumes {
     /// Rewrites the files of ConfigMaps, Secrets, tokens and the pod's own fields. Returns when that is due again.
     pub async fn refresh(&self, pod: &Pod, pod_ips: &[String]) -> Result<Option<Timestamp>, Error> {
         Ok(self.set_up_where(pod, pod_ips, files::is_of_files).await?.renew_at)
+    }
+
+    /// As [`Self::refresh`], but only for volumes with a service account token.
+    pub(crate) async fn refresh_tokens(&self, pod: &Pod) -> Result<Option<Timestamp>, Error> {
+        Ok(self.set_up_where(pod, &[], files::has_token).await?.renew_at)
     }
 
     async fn set_up_where(

@@ -9,6 +9,7 @@ use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, chown};
 use std::path::Path;
 
 use nix::fcntl::OFlag;
+use tracing::warn;
 
 use super::{Reason, Site, io, make_dir};
 use crate::limits;
@@ -28,7 +29,10 @@ pub async fn apply(site: &Site<'_>, volume: &Path) -> Result<(), Reason> {
         // A driver may have made the volume anew after a restart of the machine.
         let was_applied = done.try_exists().map_err(io("find", &done))? && root.gid() == group;
         if !is_right && !was_applied {
-            share(&volume, group, root.dev(), 0).map_err(io("apply fsGroup to", &volume))?;
+            let refused = share(&volume, group, root.dev(), 0).map_err(io("apply fsGroup to", &volume))?;
+            if refused > 0 {
+                warn!(volume = %volume.display(), refused, "the file system refuses fsGroup for some files");
+            }
         }
         make_dir(&done)
     };
@@ -36,30 +40,35 @@ pub async fn apply(site: &Site<'_>, volume: &Path) -> Result<(), Reason> {
 }
 
 /// Changes a folder after its content, so that a root that is right stands for the whole volume.
+/// Returns how many changes were refused. As with the kubelet, those do not hold the pod up: NFS with `root_squash` refuses all.
 #[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
-fn share(path: &Path, group: u32, device: u64, depth: usize) -> std::io::Result<()> {
+fn share(path: &Path, group: u32, device: u64, depth: usize) -> std::io::Result<usize> {
     let flags = (OFlag::O_PATH | OFlag::O_NOFOLLOW).bits();
     let file = match OpenOptions::new().read(true).custom_flags(flags).open(path) {
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(0),
         opened => opened?,
     };
     let (found, handle) = (file.metadata()?, format!("/proc/self/fd/{}", file.as_raw_fd()));
     if found.is_symlink() || (found.is_dir() && found.dev() != device) {
-        return Ok(());
+        return Ok(0);
     }
     if depth > limits::FS_GROUP_DEPTH {
         return Err(std::io::Error::other(
             "its folders are nested too deeply: flatten them, or leave fsGroup out",
         ));
     }
+    let mut refused = 0;
     if found.is_dir() {
-        fs::read_dir(&handle)?.try_for_each(|entry| share(&entry?.path(), group, device, depth + 1))?;
+        for entry in fs::read_dir(&handle)? {
+            refused += share(&entry?.path(), group, device, depth + 1)?;
+        }
     }
     if is_shared(&found, group) {
-        return Ok(());
+        return Ok(refused);
     }
-    chown(&handle, None, Some(group))?;
-    fs::set_permissions(&handle, Permissions::from_mode(shared_mode(&found)))
+    let changed = chown(&handle, None, Some(group))
+        .and_then(|()| fs::set_permissions(&handle, Permissions::from_mode(shared_mode(&found))));
+    Ok(refused + usize::from(changed.is_err()))
 }
 
 fn is_shared(found: &Metadata, group: u32) -> bool {

@@ -96,7 +96,7 @@ impl Collected<'_> {
         if self.budget.0.fetch_add(bytes, Ordering::Relaxed) + bytes > limits::VOLUME_FILES_BYTES {
             return Err(CollectError::TooLarge);
         }
-        self.payload.files.insert(path, file);
+        self.payload.files.insert(cleaned(&path).ok_or(Error::BadPath(path))?, file);
         Ok(())
     }
 }
@@ -140,15 +140,14 @@ pub(super) async fn collect_within(
     } else {
         return Ok(None);
     };
-    let payload = files.payload;
-    match payload.files.keys().find(|path| !is_safe(path)) {
-        Some(path) => Err(Error::BadPath(path.clone()).into()),
-        None => Ok(Some((kind, payload))),
-    }
+    Ok(Some((kind, files.payload)))
 }
 
-fn is_safe(path: &str) -> bool {
-    !path.is_empty() && !path.starts_with('/') && path.split('/').all(|part| part != "..")
+/// `./a//b` is `a/b`. `None`: the path leaves the volume, or begins like a name of the atomic writer.
+fn cleaned(path: &str) -> Option<String> {
+    let parts: Vec<_> = path.split('/').filter(|part| !["", "."].contains(part)).collect();
+    let is_safe = !path.starts_with('/') && !parts.contains(&"..") && !parts.first()?.starts_with("..");
+    is_safe.then(|| parts.join("/"))
 }
 
 /// What a source asks of one object.

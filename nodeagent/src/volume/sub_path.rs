@@ -79,7 +79,11 @@ fn resolve(root: &Path, sub: &str) -> Result<PathBuf, Error> {
 
 /// A user who may write to the volume may write to the new folder.
 fn create_like(path: &Path, root: &Path) -> std::io::Result<()> {
-    std::fs::create_dir(path)?;
+    match std::fs::create_dir(path) {
+        // Another pod with the same subPath was quicker.
+        Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => return Ok(()),
+        created => created?,
+    }
     let flags = (OFlag::O_DIRECTORY | OFlag::O_NOFOLLOW).bits();
     let folder = OpenOptions::new().read(true).custom_flags(flags).open(path)?;
     // A container may have swapped a folder above it for a link.
@@ -103,4 +107,17 @@ fn prepare(target: &Path, is_dir: bool) -> std::io::Result<()> {
         std::fs::create_dir_all(parent)?;
     }
     OpenOptions::new().write(true).create(true).truncate(false).open(target).map(|_| ())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn two_pods_may_create_the_same_folder() {
+        let volume = tempfile::tempdir().unwrap();
+        let root = volume.path().canonicalize().unwrap();
+        for _pod in 0..2 {
+            super::create_like(&root.join("shared"), &root).unwrap();
+        }
+        assert!(root.join("shared").is_dir());
+    }
 }

@@ -110,9 +110,8 @@ impl Worker {
     }
 
     async fn mount_volumes(&mut self) -> bool {
-        let uid = facts::uid(&self.pod).to_owned();
         self.memory.needs_release = true;
-        if let Err(message) = self.create_folder(self.shared.paths.pod(&uid)).await {
+        if let Err(message) = self.with_files(container_files::create_pod_folder).await {
             self.back_off(VOLUMES, "FailedMount", message);
             return false;
         }
@@ -202,6 +201,7 @@ impl Worker {
 
     async fn try_create_sandbox(&self, attempt: u32) -> Result<String, String> {
         let mut config = self.confined_sandbox(attempt).await?;
+        sandbox_config::check_hostname(&config)?;
         config.dns_config = Some(self.resolver().await);
         self.create_folder(self.shared.paths.logs(&self.pod)).await?;
         self.ensure_cgroup(&self.pod).await?;

@@ -1,4 +1,4 @@
-//! Nothing waits for the wall clock to catch up after it was set back.
+//! Nothing waits for the wall clock to catch up after it was set back, and tokens are renewed in time.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -50,11 +50,13 @@ impl Drop for Running {
 async fn start(runtime: &Fake, volumes: Value) -> Running {
     let folder = tempfile::tempdir().unwrap();
     let mounts = volumes.get(0).map(|volume| json!([{ "name": volume["name"], "mountPath": "/v" }]));
-    let container =
-        json!({ "name": "web", "image": "i", "imagePullPolicy": "Always", "volumeMounts": mounts });
+    let container = json!({
+        "name": "web", "image": "i", "imagePullPolicy": "Always", "volumeMounts": mounts,
+        "lifecycle": { "preStop": { "sleep": { "seconds": DAY.as_secs() } } },
+    });
     let pod = json!({
         "metadata": { "name": "p", "namespace": "default", "uid": "u1" },
-        "spec": { "containers": [container], "volumes": volumes },
+        "spec": { "containers": [container], "volumes": volumes, "terminationGracePeriodSeconds": DAY.as_secs() },
     });
     let desired = Desired { pod: Arc::new(from_value(pod).unwrap()), is_removed: false, target: None };
     let (worker, handle) =
@@ -121,4 +123,21 @@ async fn an_unused_image_ages() {
     std::fs::File::open(record.folder.join("a")).unwrap().set_modified(SystemTime::now() + DAY).unwrap();
     assert_eq!(record.unused_for("a").await, Some(Duration::ZERO));
     assert!(record.unused_for("a").await > Some(Duration::ZERO));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_token_is_renewed_during_a_long_grace_period() {
+    let source = json!({ "serviceAccountToken": { "path": "token", "expirationSeconds": 600 } });
+    let running =
+        start(&Fake::default(), json!([{ "name": "v", "projected": { "sources": [source] } }])).await;
+    let file = running.folder.path().join("kubelet/pods/u1/volumes/kubernetes.io~projected/v/token");
+    running.handle.desired.send_modify(|desired| {
+        let metadata = &mut Arc::make_mut(&mut desired.pod).metadata;
+        metadata.deletion_timestamp = from_value(json!(clock::now() + DAY)).unwrap();
+        metadata.generation = Some(2);
+    });
+    for expected in ["1", "2"] {
+        sleep(Duration::from_secs(500)).await;
+        assert_eq!(std::fs::read_to_string(&file).unwrap(), expected);
+    }
 }

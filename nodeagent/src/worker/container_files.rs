@@ -14,6 +14,14 @@ use super::task::Shared;
 use crate::pod::{facts, hosts};
 use crate::{limits, regular_file};
 
+/// Other users of the host must not enter it: tokens and Secrets in it are readable for all, and emptyDirs writable.
+pub fn create_pod_folder(shared: &Shared, pod: &Pod) -> Result<(), String> {
+    let folder = shared.paths.pod(facts::uid(pod));
+    fs::create_dir_all(&folder)
+        .and_then(|()| fs::set_permissions(&folder, Permissions::from_mode(0o750)))
+        .map_err(|error| format!("create {}: {error}", folder.display()))
+}
+
 pub fn prepare(
     shared: &Shared,
     pod: &Pod,

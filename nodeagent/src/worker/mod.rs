@@ -39,6 +39,8 @@ mod clock_test;
 #[cfg(test)]
 mod fault_test;
 #[cfg(test)]
+mod files_test;
+#[cfg(test)]
 mod hooks_test;
 #[cfg(test)]
 mod source_test;

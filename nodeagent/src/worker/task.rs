@@ -430,9 +430,12 @@ impl Worker {
                 .all(|name| self.mounted.paths.contains_key(name));
         }
         let is_due = self.mounted.renew_at.is_some_and(|at| at <= clock::now());
-        if !self.memory.volumes_mounted || !is_due || plan::is_ending(&self.world(observed)) {
+        if !self.memory.volumes_mounted || !is_due {
             self.mounted.renew_at = self.mounted.renew_at.filter(|_| !is_due);
             return;
+        }
+        if plan::is_ending(&self.world(observed)) {
+            return self.renew_last_tokens(observed).await;
         }
         let ips = observed.ready_sandbox().map(|sandbox| sandbox.ips.clone()).unwrap_or_default();
         match self.shared.volumes.refresh(&super::storage::with_used_volumes(&self.pod), &ips).await {
@@ -441,6 +444,20 @@ impl Worker {
                 self.event(Level::Warning, "FailedMount", error.to_string());
                 self.mounted.renew_at = clock::now().checked_add(limits::VOLUME_BACKOFF.longest).ok();
             }
+        }
+    }
+
+    /// A grace period can outlast a token. Other files stay as they are, because their objects are often deleted with the pod.
+    async fn renew_last_tokens(&mut self, observed: &Observed) {
+        let later = clock::now().checked_add(limits::VOLUME_BACKOFF.longest).ok();
+        self.mounted.renew_at = later.filter(|_| observed.alive().next().is_some());
+        // A slow API server must not delay the signal to the containers.
+        if self.memory.killing.is_empty() {
+            return;
+        }
+        match self.shared.volumes.refresh_tokens(&super::storage::with_used_volumes(&self.pod)).await {
+            Ok(renew_at) => self.mounted.renew_at = renew_at,
+            Err(error) => tracing::debug!(%error, "the tokens of a terminating pod were not renewed"),
         }
     }
 

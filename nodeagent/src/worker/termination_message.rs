@@ -9,25 +9,22 @@ use crate::pod::paths::Paths;
 use crate::runtime::log_line;
 use crate::{limits, regular_file};
 
-/// The message of an ended container; the runtime's own words where the container left none. Blocks.
+/// The message of an ended container, after that of the runtime. Blocks.
 pub fn read(pod_uid: &str, status: &ContainerStatus) -> String {
+    let own = own_message(pod_uid, status);
+    let separator = if status.message.is_empty() || own.is_empty() { "" } else { ": " };
+    format!("{}{separator}{own}", status.message)
+}
+
+fn own_message(pod_uid: &str, status: &ContainerStatus) -> String {
     let written = own_file(pod_uid, status).and_then(|path| {
         let tail = regular_file::tail(path, limits::TERMINATION_MESSAGE_BYTES).ok()?;
         Some(String::from_utf8_lossy(&tail.bytes).into_owned())
     });
     let written = written.unwrap_or_default();
-    if !written.is_empty() {
-        return written;
-    }
     let policy = status.annotations.get(label::TERMINATION_MESSAGE_POLICY).map(String::as_str);
     let wants_log = policy == Some("FallbackToLogsOnError") && status.exit_code != 0;
-    if wants_log && !status.log_path.is_empty() {
-        let tail = log_tail(Path::new(&status.log_path));
-        if !tail.is_empty() {
-            return tail;
-        }
-    }
-    status.message.clone()
+    if written.is_empty() && wants_log { log_tail(Path::new(&status.log_path)) } else { written }
 }
 
 /// The file that the agent made for this attempt. The pod can mount a volume at the same path in the container, so the
