@@ -122,6 +122,9 @@ enum Verb {
 }
 
 fn main() -> ExitCode {
+    if host::init::is_needed() {
+        return host::init::run().unwrap_or_else(|error| fail(&error));
+    }
     if let [_, verb, job] = &Vec::from_iter(std::env::args_os())[..]
         && let Some(outcome) = balsa_experiments::executor::run_child(&verb.to_string_lossy(), job.as_ref())
     {

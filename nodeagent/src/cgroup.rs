@@ -4,6 +4,7 @@
 //! the containers' own groups below a pod's; here the pod's group gets the sum of its containers, so that one pod
 //! cannot take from its neighbours. Where cgroups cannot be written, nothing is done and containers go without.
 
+pub(crate) mod controllers;
 pub(crate) mod cpu_period;
 mod driver;
 mod limit;
@@ -136,10 +137,7 @@ impl Hierarchy {
 fn make_v2_groups(parent: &str) -> io::Result<()> {
     let mut path = PathBuf::from(ROOT);
     for part in parent.split('/').filter(|part| !part.is_empty()) {
-        // One at a time: the kernel refuses the whole write for one controller that it lacks.
-        for controller in ["+cpu", "+memory", "+pids", "+cpuset", "+io", "+hugetlb"] {
-            std::fs::write(path.join("cgroup.subtree_control"), controller).ok();
-        }
+        controllers::enable(&path)?;
         path.push(part);
         std::fs::create_dir_all(&path)?;
     }

@@ -86,6 +86,9 @@ async fn run_agent(
     let config = crate::resources::cgroup_driver::adopt(config).await?;
     crate::resources::check_capacity(&config)?;
     crate::host::spare::release_if_full(&config.root_dir).await;
+    crate::cgroup::controllers::prepare_container()
+        .await
+        .map_err(|error| Error::Flag(format!("the cgroups of this container cannot limit pods: {error}")))?;
     crate::cgroup::root::claim(&config.paths(), config.cgroup_driver, &config.resources.cgroups.root)?;
     let choice = cni::runtime(&config).await.map_err(balsa_network::Error::from)?;
     let (containerd, runtime) = start_runtime(&choice).await?;

@@ -3,6 +3,7 @@
 mod dev_up;
 mod envtest;
 mod history;
+mod init;
 mod nesting;
 mod nodes;
 mod private;
