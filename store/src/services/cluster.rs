@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use balsa_wire::etcd::etcdserverpb::cluster_server::Cluster;
 use balsa_wire::etcd::etcdserverpb::{
-    Member, MemberAddRequest, MemberAddResponse, MemberListRequest, MemberListResponse, MemberPromoteRequest,
-    MemberPromoteResponse, MemberRemoveRequest, MemberRemoveResponse, MemberUpdateRequest,
-    MemberUpdateResponse, ResponseHeader,
+    AlarmMember, AlarmType, Member, MemberAddRequest, MemberAddResponse, MemberListRequest,
+    MemberListResponse, MemberPromoteRequest, MemberPromoteResponse, MemberRemoveRequest,
+    MemberRemoveResponse, MemberUpdateRequest, MemberUpdateResponse, ResponseHeader,
 };
 use balsa_wire::store::MemberRecord;
-use tonic::{Request, Response};
+use tonic::{Request, Response, Status};
 
 use super::{Answer, Shared};
 use crate::config::parse_urls;
@@ -134,6 +134,13 @@ impl Cluster for ClusterService {
     async fn member_add(&self, request: Request<MemberAddRequest>) -> Answer<MemberAddResponse> {
         let MemberAddRequest { peer_ur_ls, is_learner } = request.into_inner();
         let peer_urls = peer_urls(&peer_ur_ls)?;
+        // The copy would give the leader's data a majority, which then quarantines a member that may be right.
+        if self.context.mvcc.alarms().contains(AlarmMember { member_id: 0, alarm: AlarmType::Corrupt.into() })
+        {
+            return Err(Status::failed_precondition(
+                "the members hold different data, and a new member would copy the leader's: remove all members whose data is wrong, and run `alarm disarm` first",
+            ));
+        }
         let change = Change::Add { peer_urls: peer_urls.clone(), is_learner };
         let members = members(self.change(change).await?);
         let added = members.iter().find(|member| member.peer_ur_ls == peer_urls).cloned();
