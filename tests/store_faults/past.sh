@@ -84,7 +84,7 @@ balsactl archive keep /app/secret/
 says '"/app/secret/a" are archived only after revision 12' balsactl archive changes /app/secret/a --since 4
 omits 'archived only' balsactl archive changes /app/ --since 12
 misused 'in the future' balsactl archive changes --since 99
-says 'members agree' balsactl verify
+says 'no difference' balsactl verify
 
 says 'holds 0 B' balsactl archive trim now
-says 'members agree' balsactl verify
+says 'no difference' balsactl verify

@@ -1,6 +1,6 @@
 //! Connects to an endpoint and authenticates.
 //!
-//! Endpoints are tried in turn until one takes a connection; a short command gives up when its time is over, as stock does,
+//! Endpoints are tried in turn until one answers; a short command gives up when its time is over, as stock does,
 //! a lasting one never. A connection belongs to one endpoint: what breaks it is told to the verb, which decides whether
 //! asking again is safe.
 
@@ -17,6 +17,8 @@ use balsa_wire::etcd::etcdserverpb::cluster_client::ClusterClient;
 use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
 use balsa_wire::etcd::etcdserverpb::watch_client::WatchClient;
 use balsa_wire::etcd::etcdserverpb::{AuthenticateRequest, MemberListRequest, MemberListResponse};
+use balsa_wire::health::HealthCheckRequest;
+use balsa_wire::health::health_client::HealthClient;
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;
@@ -30,7 +32,7 @@ use super::{tls, tls_mistakes};
 
 const SOCKET_WITH_TLS: &str = "unixs://";
 /// Before all endpoints are tried again.
-const PAUSE: Duration = Duration::from_millis(100);
+pub(crate) const PAUSE: Duration = Duration::from_millis(100);
 /// As in stock: somewhat above what a server takes by default.
 const DEFAULT_REQUEST_BYTES: usize = 2 << 20;
 
@@ -80,6 +82,11 @@ pub async fn one(flags: &Flags, endpoint: &str) -> Result<Connection, Failure> {
     any(&alone).await
 }
 
+/// Whether a call failed for its connection or its member, so that another may succeed.
+pub(crate) fn is_broken(status: &Status) -> bool {
+    matches!(status.code(), tonic::Code::Unavailable | tonic::Code::Cancelled | tonic::Code::Unknown)
+}
+
 /// Bad arguments and bad passwords stay bad, and another endpoint would not help.
 fn is_final(failure: &Failure) -> bool {
     failure.code != ERROR
@@ -100,8 +107,9 @@ fn given_up(last: &Failure) -> Failure {
 
 async fn first_of(flags: &Flags) -> Result<Connection, Failure> {
     let mut failure = Failure::bad_args("no endpoint is given");
-    for endpoint in &flags.endpoints {
-        match open(flags, endpoint).await {
+    for (at, endpoint) in flags.endpoints.iter().enumerate() {
+        let has_alternative = at + 1 < flags.endpoints.len();
+        match open(flags, endpoint, has_alternative).await {
             Ok(connection) => {
                 debug(flags, endpoint, "connected");
                 return Ok(connection);
@@ -122,15 +130,24 @@ fn debug(flags: &Flags, endpoint: &str, text: &str) {
     }
 }
 
-async fn open(flags: &Flags, endpoint: &str) -> Result<Connection, Failure> {
+async fn open(flags: &Flags, endpoint: &str, has_alternative: bool) -> Result<Connection, Failure> {
+    let silent = |_| Failure::error(format!("connect to {endpoint}: no answer in time"));
     let channel = tokio::time::timeout(flags.dial_timeout, target(flags, endpoint)?.connect())
         .await
-        .map_err(|_| Failure::error(format!("connect to {endpoint}: no answer in time")))?
+        .map_err(silent)?
         .map_err(|error| Failure::error(format!("connect to {endpoint}: {}", root_cause(&error))))?;
     if !is_secure(flags, endpoint) {
         flags.plain_endpoints.note(endpoint);
     }
-    let token = log_in(flags, &channel).await?;
+    if has_alternative {
+        // The kernel accepts connections for a paused member. Any answer, also a refusal, shows that the member runs.
+        let mut health = HealthClient::new(channel.clone());
+        let _answer = tokio::time::timeout(flags.dial_timeout, health.check(HealthCheckRequest::default()))
+            .await
+            .map_err(silent)?;
+    }
+    let token =
+        tokio::time::timeout(flags.command_timeout, log_in(flags, &channel)).await.map_err(silent)??;
     Ok(InterceptedService::new(channel, token))
 }
 

@@ -56,7 +56,7 @@ pub async fn run(flags: &Flags) -> Result<(), Failure> {
     if flags.format() == Format::Json {
         return say(format!("{}\n", serde_json::json!({"cluster_level": cluster_level, "members": rows})));
     }
-    let table = display::table::draw(&HEAD, rows.iter().map(cells).collect());
+    let table = display::table::draw(&HEAD, rows.iter().map(|row| cells(row, *cluster_level)).collect());
     let leader = if best.leader == 0 { ", and has no leader" } else { "" };
     say(format!("{table}the cluster is at level {cluster_level}{leader}\n"))
 }
@@ -77,7 +77,7 @@ async fn ask(flags: &Flags, endpoint: &str) -> Result<Answered, Failure> {
     })
 }
 
-fn cells(row: &Row<'_>) -> Vec<String> {
+fn cells(row: &Row<'_>, cluster_level: u32) -> Vec<String> {
     let Row { member, is_leader, holds_level, archive_disk_bytes } = *row;
     // A member publishes its name and its level together, once it has started.
     let has_started = !member.name.is_empty();
@@ -95,7 +95,8 @@ fn cells(row: &Row<'_>) -> Vec<String> {
         or_dash(member.is_heard),
         // A new leader does not know how far a silent member is.
         or_dash(member.lag_entries.filter(|_| member.is_heard == Some(true))),
-        or_dash(has_started.then_some(member.level)),
+        // One that joins with a hold publishes 0, before it has learnt the cluster's.
+        or_dash(has_started.then_some(member.level.max(cluster_level))),
         or_dash(holds_level),
         or_dash(archive_disk_bytes.map(display::simple::human_size)),
     ]

@@ -14,6 +14,7 @@ use balsa_wire::etcd::etcdserverpb::watch_request::RequestUnion;
 use bytes::Bytes;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
+use tonic::Status;
 
 use super::connect::{self, Connection};
 use super::failure::Failure;
@@ -80,6 +81,10 @@ impl Place {
 
     /// Until nobody is before this place.
     pub async fn turn(&mut self) -> Result<(), Failure> {
+        Ok(self.until_first().await?)
+    }
+
+    async fn until_first(&mut self) -> Result<(), Status> {
         loop {
             let request = pb::RangeRequest {
                 key: self.prefix.clone(),
@@ -97,7 +102,7 @@ impl Place {
         }
     }
 
-    async fn until_gone(&mut self, key: Bytes, start_revision: i64) -> Result<(), Failure> {
+    async fn until_gone(&mut self, key: Bytes, start_revision: i64) -> Result<(), Status> {
         let create = pb::WatchCreateRequest { key, start_revision, ..pb::WatchCreateRequest::default() };
         let request = pb::WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
         let (requests, stream) = mpsc::channel(1);
@@ -111,7 +116,7 @@ impl Place {
                 return Ok(());
             }
         }
-        Err(Failure::error("the server ended the watch for the place before"))
+        Err(Status::unavailable("the server ended the watch for the place before"))
     }
 
     /// The key as it is now.
@@ -121,8 +126,19 @@ impl Place {
     }
 
     /// Waits for the turn, and returns the key. The key is gone if its lease ended meanwhile, and then the turn is not its own.
+    /// It reconnects without end, so the caller must stop once the session is lost.
     pub(crate) async fn acquire(&mut self, flags: &Flags) -> Result<pb::RangeResponse, Failure> {
-        self.turn().await?;
+        let mut next = flags.clone();
+        while let Err(status) = self.until_first().await {
+            if !connect::is_broken(&status) {
+                return Err(status.into());
+            }
+            next.endpoints.rotate_left(1);
+            tokio::time::sleep(connect::PAUSE).await;
+            let connection = connect::patiently(&next).await?;
+            (self.kv, self.watch) =
+                (connect::kv(flags, connection.clone()), connect::watch(flags, connection));
+        }
         let response = self.look(flags).await?;
         if response.kvs.is_empty() { Err(Failure::error("session expired")) } else { Ok(response) }
     }

@@ -106,7 +106,10 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
     }
     if format != Format::Json {
         let ids = members.iter().map(|member| member.status.header.map(|header| header.member_id));
-        say(format!("the {} members agree\n", BTreeSet::from_iter(ids).len()))?;
+        say(match BTreeSet::from_iter(ids).len() {
+            1 => "no difference was found; --cluster compares the hashes of all members\n".to_owned(),
+            count => format!("the {count} members agree\n"),
+        })?;
     }
     Ok(())
 }

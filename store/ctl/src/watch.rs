@@ -9,7 +9,6 @@ use balsa_wire::etcd::etcdserverpb as pb;
 use balsa_wire::etcd::etcdserverpb::watch_request::RequestUnion;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::Code;
 
 use super::failure::{Failure, INTERRUPTED};
 use super::flags::Flags;
@@ -123,10 +122,7 @@ async fn follow(flags: &Flags, request: &mut pb::WatchCreateRequest, exec: &[Str
 }
 
 fn broken(status: tonic::Status) -> Broken {
-    match status.code() {
-        Code::Unavailable | Code::Cancelled | Code::Unknown => Broken::Connection,
-        _ => Broken::Failed(status.into()),
-    }
+    if connect::is_broken(&status) { Broken::Connection } else { Broken::Failed(status.into()) }
 }
 
 pub fn wrap(request: RequestUnion) -> pb::WatchRequest {

@@ -98,7 +98,7 @@ async fn top_and_verify_look_at_all_members() {
         assert!(squeezed.contains(part), "no {part:?} in {said}");
     }
     let said = ok(&tool, "verify --cluster");
-    assert!(said.contains("the 1 members agree"), "{said}");
+    assert!(said.contains("no difference was found"), "{said}");
     let away = tool.run("verify -w json --command-timeout 200ms", &mut String::new());
     assert!(away.contains(r#""agree":true"#), "{away}");
 }
