@@ -14,6 +14,8 @@ metadata:
   name: balsa-local
   annotations:
     storageclass.kubernetes.io/is-default-class: "true"
+    # Claims of k3s's class get these volumes too, while that class does not exist.
+    volumes.balsa.local/stands-in-for: local-path
 provisioner: volumes.balsa.local
 volumeBindingMode: WaitForFirstConsumer
 ---

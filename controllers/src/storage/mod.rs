@@ -1,6 +1,7 @@
 //! These controllers provision, bind, attach and protect volumes.
 
 pub mod attach_detach;
+mod class;
 pub mod ephemeral_volume;
 pub mod local_volume;
 pub(crate) mod metrics;

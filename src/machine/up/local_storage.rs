@@ -4,6 +4,7 @@ use anyhow::{Context, Result};
 use balsa_client::shared_codecs::from_value;
 use balsa_client::{Client, ListOptions, Resource};
 use balsa_controller_runtime::names::LOCAL_PROVISIONER;
+use balsa_controller_runtime::volume::{LOCAL_PATH, STANDS_IN_FOR};
 use k8s_openapi::api::storage::v1::{CSIDriver, StorageClass};
 use serde_json::{Value, json};
 
@@ -17,7 +18,7 @@ pub async fn ensure(client: &Client) {
     }
 }
 
-/// The class becomes the default unless the cluster has one.
+/// The class becomes the default unless the cluster has one. An existing class is never changed.
 async fn create_missing(client: &Client) -> Result<()> {
     let classes = client
         .list::<StorageClass>("", &ListOptions::default())
@@ -28,8 +29,9 @@ async fn create_missing(client: &Client) -> Result<()> {
     let has_default = annotations.any(|(name, value)| IS_DEFAULT.contains(&name.as_str()) && value == "true");
     let spec = json!({ "storageCapacity": true, "attachRequired": false });
     create::<CSIDriver>(client, json!({ "metadata": { "name": LOCAL_PROVISIONER }, "spec": spec })).await?;
+    let annotations = json!({ IS_DEFAULT[0]: (!has_default).to_string(), STANDS_IN_FOR: LOCAL_PATH });
     let class = json!({
-        "metadata": { "name": "balsa-local", "annotations": { IS_DEFAULT[0]: (!has_default).to_string() } },
+        "metadata": { "name": "balsa-local", "annotations": annotations },
         "provisioner": LOCAL_PROVISIONER, "volumeBindingMode": "WaitForFirstConsumer",
     });
     create::<StorageClass>(client, class).await

@@ -25,4 +25,5 @@ spec:
               spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Mi } } }
   volumeClaimTemplates:
     - metadata: { name: data }
-      spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Mi } } }
+      # As on k3s, this class ignores the size.
+      spec: { storageClassName: local-path, accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Pi } } }

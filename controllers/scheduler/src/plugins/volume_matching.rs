@@ -18,7 +18,7 @@ use crate::node_selector::anchors;
 use crate::plugin::{Rejection, require};
 use crate::resources::parse;
 use crate::selector::Selector;
-use crate::snapshot::storage::{SELECTED_NODE, Storage};
+use crate::snapshot::storage::{SELECTED_NODE, Storage, class_name};
 
 const NO_VOLUME: &str = "node(s) didn't find available persistent volumes to bind";
 
@@ -47,8 +47,9 @@ impl<'a> Unbound<'a> {
             |volume: &&Arc<PersistentVolume>| bytes_of(volume) >= bytes && is_compatible(volume, claim);
         let mut volumes: Vec<_> = storage.volumes_kept_for(claim).filter(suits).collect();
         let has_kept_volume = !volumes.is_empty();
+        let named = class_name(claim).unwrap_or_default();
         if !has_kept_volume {
-            let free = storage.volumes.group(name_of(&class.metadata));
+            let free = storage.volumes.group(named);
             volumes.extend(free.filter(suits).filter(|volume| is_on_offer(volume, claim)));
         }
         volumes.sort_by_cached_key(|volume| bytes_of(volume));
@@ -56,7 +57,10 @@ impl<'a> Unbound<'a> {
         for (position, volume) in volumes.iter().enumerate() {
             positions.insert(affinity_of(volume).and_then(anchors), &position);
         }
-        Self { claim, bytes, class, volumes, positions, has_kept_volume, room: room(class, bytes, storage) }
+        // A class that stands in for another reserves no room.
+        let reserved = if named == name_of(&class.metadata) { bytes } else { 0 };
+        let room = room(class, reserved, storage);
+        Self { claim, bytes, class, volumes, positions, has_kept_volume, room }
     }
 
     /// The most that the driver reports for a place with room on this node.

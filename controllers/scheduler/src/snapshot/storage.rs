@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use balsa_client::ObjectKey;
 use balsa_controller_runtime::object::annotation;
+use balsa_controller_runtime::volume::stands_in_for;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::api::storage::v1::{CSIDriver, CSINode, CSIStorageCapacity, StorageClass, VolumeAttachment};
 
@@ -23,6 +24,7 @@ pub struct Storage {
     pub claims: Table<PersistentVolumeClaim>,
     /// Grouped by `namespace/name` of their claim, or by class if they have none.
     pub volumes: Table<PersistentVolume>,
+    /// Grouped by the class for which they stand in.
     pub classes: Table<StorageClass>,
     pub csi_nodes: Table<CSINode>,
     pub drivers: Table<CSIDriver>,
@@ -42,7 +44,7 @@ impl Default for Storage {
                     .map(str::to_owned)
                     .or_else(|| volume.spec.as_ref()?.storage_class_name.clone()),
             }),
-            classes: Table::new(|_| None),
+            classes: Table::new(|class| stands_in_for(class).map(str::to_owned)),
             csi_nodes: Table::new(|_| None),
             drivers: Table::new(|_| None),
             capacities: Table::new(|capacity| Some(capacity.storage_class_name.clone())),
@@ -62,9 +64,8 @@ impl Storage {
     }
 
     pub fn class_of(&self, claim: &PersistentVolumeClaim) -> Option<&Arc<StorageClass>> {
-        let name =
-            annotation(&claim.metadata, CLASS).or_else(|| claim.spec.as_ref()?.storage_class_name.as_deref());
-        self.classes.named(name?)
+        let name = class_name(claim)?;
+        self.classes.named(name).or_else(|| self.classes.group(name).min_by_key(|class| &class.metadata.name))
     }
 
     /// The volumes whose `claimRef` names this claim, and not an earlier one of its name.
@@ -86,4 +87,8 @@ pub fn volume_name(claim: &PersistentVolumeClaim) -> Option<&str> {
 pub fn claim_of(volume: &PersistentVolume) -> Option<ObjectKey> {
     let claim = volume.spec.as_ref()?.claim_ref.as_ref()?;
     Some(ObjectKey::new(claim.namespace.clone().unwrap_or_default(), claim.name.clone().unwrap_or_default()))
+}
+
+pub(crate) fn class_name(claim: &PersistentVolumeClaim) -> Option<&str> {
+    annotation(&claim.metadata, CLASS).or_else(|| claim.spec.as_ref()?.storage_class_name.as_deref())
 }

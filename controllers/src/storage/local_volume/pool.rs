@@ -8,6 +8,8 @@ use serde_json::Value;
 
 const OFFER: &str = "volumes.balsa.local/pool";
 pub const HOSTNAME: &str = "kubernetes.io/hostname";
+/// Marks a volume whose size does not count against the pool.
+pub const UNRESERVED: &str = "volumes.balsa.local/unreserved";
 
 pub struct Pool {
     pub path: String,
@@ -20,7 +22,8 @@ impl Pool {
     pub fn of(world: &World, node: &Node) -> Option<Self> {
         let offer: Value = serde_json::from_str(annotation(&node.metadata, OFFER)?).ok()?;
         let volumes = world.volumes.by_index(NODE, name_of(&node.metadata));
-        let promised = volumes.iter().map(|volume| capacity_bytes(volume));
+        let reserved = volumes.iter().filter(|volume| annotation(&volume.metadata, UNRESERVED).is_none());
+        let promised = reserved.map(|volume| capacity_bytes(volume));
         Some(Self {
             path: offer["path"].as_str()?.to_owned(),
             hostname: label(&node.metadata, HOSTNAME)?.to_owned(),

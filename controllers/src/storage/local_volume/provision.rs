@@ -1,7 +1,7 @@
 //! Makes a volume for each claim that waits on a node. The volume is named after the claim's uid, so it is made only once.
 
 use balsa_client::shared_codecs::from_value;
-use balsa_controller_runtime::object::{annotation, is_deleting, reference_to, uid_of};
+use balsa_controller_runtime::object::{annotate, annotation, is_deleting, name_of, reference_to, uid_of};
 use balsa_controller_runtime::reconcile::world::action::Action;
 use balsa_controller_runtime::reconcile::world::action::Severity::Warning;
 use balsa_controller_runtime::reconcile::world::{VOLUME, World};
@@ -10,8 +10,9 @@ use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::api::storage::v1::StorageClass;
 use serde_json::json;
 
-use super::pool::{HOSTNAME, Pool};
+use super::pool::{HOSTNAME, Pool, UNRESERVED};
 use super::{FINALIZER, PROVISIONER, SELECTED_NODE};
+use crate::storage::class;
 
 const FAILED: &str = "ProvisioningFailed";
 
@@ -24,15 +25,22 @@ pub fn plan(world: &World, node: &str, mut pool: Option<&mut Pool>) -> Vec<Actio
         }
         let named = claim.spec.as_ref().and_then(|spec| spec.storage_class_name.as_deref());
         let named = annotation(&claim.metadata, "volume.beta.kubernetes.io/storage-class").or(named);
-        let class = world.storage_classes.get("", named.unwrap_or_default());
+        let named = named.unwrap_or_default();
+        let class = class::named(world, named);
         let Some(class) = class.filter(|class| class.provisioner == PROVISIONER) else { continue };
+        // k3s ignores the size of a claim, so its manifests often ask for more than the disk has.
+        let is_stand_in = name_of(&class.metadata) != named;
+        let bytes = if is_stand_in { 0 } else { requested_bytes(&claim) };
         if let Some(problem) = unsupported(&claim, &class) {
             actions.extend(Action::note_once(world, &*claim, Warning, FAILED, problem));
-        } else if let Some(pool) =
-            pool.as_deref_mut().filter(|pool| pool.free_bytes >= requested_bytes(&claim))
-        {
-            pool.free_bytes -= requested_bytes(&claim);
-            actions.push(Action::create(volume(&claim, &class, node, pool)));
+        } else if let Some(pool) = pool.as_deref_mut().filter(|pool| pool.free_bytes >= bytes) {
+            pool.free_bytes -= bytes;
+            let mut volume = volume(&claim, &class, node, pool);
+            if is_stand_in {
+                annotate(&mut volume.metadata, UNRESERVED, "true");
+                volume.spec.get_or_insert_default().storage_class_name = Some(named.to_owned());
+            }
+            actions.push(Action::create(volume));
         } else if !node.is_empty() {
             // The scheduler chooses again when the annotation is gone.
             actions.push(Action::patch(

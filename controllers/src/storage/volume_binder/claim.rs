@@ -9,11 +9,12 @@ use balsa_controller_runtime::reconcile::world::World;
 use balsa_controller_runtime::reconcile::world::action::Action;
 use balsa_controller_runtime::reconcile::world::action::Severity::{Normal, Warning};
 use balsa_controller_runtime::target::Target;
-use balsa_controller_runtime::volume::{reservation, volume_name};
+use balsa_controller_runtime::volume::{LOCAL_PATH, STANDS_IN_FOR, reservation, volume_name};
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::api::storage::v1::StorageClass;
 
 use super::{BIND_COMPLETED, bind, fit};
+use crate::storage::class;
 
 const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 const PROVISIONER: [&str; 2] =
@@ -35,7 +36,7 @@ pub fn plan(world: &World, claim: &PersistentVolumeClaim) -> Vec<Action> {
 
 fn find_volume(world: &World, claim: &PersistentVolumeClaim) -> Option<Action> {
     let name = fit::class_of(claim).unwrap_or_default();
-    let class = world.storage_classes.get("", name);
+    let class = class::named(world, name);
     let is_delayed = class
         .as_ref()
         .is_some_and(|class| class.volume_binding_mode.as_deref() == Some("WaitForFirstConsumer"));
@@ -53,6 +54,10 @@ fn find_volume(world: &World, claim: &PersistentVolumeClaim) -> Option<Action> {
             .or_else(|| Action::note_once(world, claim, Normal, "FailedBinding", message));
     }
     let problem = match class {
+        None if name == LOCAL_PATH => format!(
+            "storageclass.storage.k8s.io \"{name}\" not found: to serve it from Balsa's local volumes, run kubectl annotate \
+             storageclass balsa-local {STANDS_IN_FOR}={name}"
+        ),
         None => format!("storageclass.storage.k8s.io \"{name}\" not found"),
         Some(_) if !world.settings.provisions_volumes => {
             "--enable-dynamic-provisioning is off: create a volume".to_owned()
