@@ -132,6 +132,9 @@ pub struct ControllersArgs {
     #[arg(long, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true",
           default_value_t = false, value_parser = value::boolean)]
     pub disable_force_detach_on_timeout: bool,
+    /// Give LoadBalancer Services the nodes' own addresses. With false, take those addresses back and explain pending Services in events
+    #[arg(long, num_args = 0..=1, default_missing_value = "true", value_parser = value::boolean)]
+    node_load_balancer: Option<bool>,
     #[command(flatten)]
     pub signing: SigningFlags,
     #[command(flatten)]
@@ -196,6 +199,7 @@ impl ControllersArgs {
             provisions_volumes: self.enable_dynamic_provisioning,
             forces_detach: !self.disable_force_detach_on_timeout,
             cloud: Cloud::default(),
+            node_load_balancer: self.node_load_balancer,
             signing: self.signing.settings()?,
             autoscaler: self.autoscaler.clone(),
         })

@@ -60,6 +60,7 @@ pub const PRESENT: &[Entry] = &[
     entry(endpointslice::CONTROLLER, &[Service, EndpointSlice, Node, Pod]),
     entry(endpointslice_mirroring::CONTROLLER, &[Service, Endpoints, EndpointSlice]),
     entry(endpoints::CONTROLLER, &[Service, Endpoints, EndpointSlice, Pod]),
+    entry(cloud::node_balancer::CONTROLLER, &[Service, Node]),
     entry(service_cidr::CONTROLLER, &[ServiceCIDR, Service]),
     entry(serviceaccount::CONTROLLER, &[Namespace, ServiceAccount]),
     entry(token_secret::CONTROLLER, &[Secret, ServiceAccount]),
@@ -207,7 +208,11 @@ mod tests {
 
     #[test]
     fn a_known_name_that_cannot_run_is_taken_with_a_remedy() {
-        assert_eq!(PRESENT.len() + CLOUD.len(), 52 + 1, "stock's, and the local provisioner");
+        assert_eq!(
+            PRESENT.len() + CLOUD.len(),
+            52 + 2,
+            "stock's, the local provisioner and the node balancer"
+        );
         assert!(check("*,route,-service,svm").is_ok());
         assert!(check("route,-nonsense").unwrap_err().contains("nonsense"));
         let lines = [

@@ -118,6 +118,7 @@ pub(crate) struct ProxyHost {
     pub conntrack: crate::host::conntrack::Settings,
     pub ports: crate::serve::proxy_ports::Ports,
     pub makes_util_chains: bool,
+    pub options: balsa_network::Options,
 }
 
 impl Protection {

@@ -69,7 +69,6 @@ pub const PROXY: &Table = &[
     ("the proxy watches, and never lists again", "configSyncPeriod=15m"),
     ("clusterCIDR identifies pods", "detectLocalMode detectLocal"),
     ("the proxy always marks packets with bit 14", "iptables.masqueradeBit nftables.masqueradeBit"),
-    ("node ports are never open on loopback", "iptables.localhostNodePorts"),
     ("the proxy has no such feature", "featureGates enableProfiling showHiddenMetricsForVersion portRange"),
     ("it is for Windows", "winkernel windowsRunAsService"),
 ];

@@ -21,6 +21,10 @@ const USER_AGENT: &str = concat!("kube-proxy/balsa-", env!("CARGO_PKG_VERSION"))
 const KUBEADM_KUBECONFIG: &str = "/var/lib/kube-proxy/kubeconfig.conf";
 
 pub fn apply_field(name: &str, value: &Value, config: &mut NodeConfig) -> Result<(), String> {
+    // Unlike in the other fields, false is not the default here.
+    if name == "iptables" && value["localhostNodePorts"] == false {
+        config.proxy_host.options.closes_localhost = true;
+    }
     match name {
         "apiVersion" | "kind" => {}
         _ if is_default(value) => {}
@@ -110,7 +114,7 @@ fn apply_section(section: &str, fields: &Document, config: &mut NodeConfig) -> R
             ("ipvs", field) if IPVS_TIMEOUTS.contains(&field) => {
                 config.notes.extend(config.proxy_host.conntrack.apply_ipvs_field(field, value).err())
             }
-            ("iptables", "masqueradeBit" | "localhostNodePorts") => {
+            ("iptables", "masqueradeBit") => {
                 config.notes.extend(fixed_fields::check(fixed_fields::PROXY, &name, value).err())
             }
             // `ignored_fields` warns of unknown names.

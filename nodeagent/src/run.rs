@@ -244,7 +244,9 @@ async fn start_link(
     };
     let client = Client::for_node(client)?;
     let network = cni::network_config(config);
-    if let Some(proxy) = balsa_network::start(&network, &client, tasks, shutdown).await? {
+    if let Some(proxy) =
+        balsa_network::start_with(&network, config.proxy_host.options, &client, tasks, shutdown).await?
+    {
         config.proxy_host.conntrack.tune().await.map_err(Error::Flag)?;
         if config.services.proxy_mode == ProxyMode::Ipvs {
             config.proxy_host.conntrack.tune_ipvs().await;

@@ -22,6 +22,7 @@ mod kube_rs;
 mod kubectl;
 mod lifecycle;
 mod limits;
+mod load_balancer;
 #[path = "../../store/tests/store/harness/loopback.rs"]
 mod loopback;
 mod node_process;
@@ -95,6 +96,7 @@ fn main() -> ExitCode {
     let trials = vec![
         shared.trial("hello_runs_and_answers", hello::runs_and_answers),
         shared.trial("ingresses_and_gateways_route", ingress::ingresses_and_gateways_route),
+        shared.trial("services_share_the_nodes_address", load_balancer::services_share_the_nodes_address),
         shared.trial("kubectl_verbs", verbs::kubectl_verbs),
         shared.trial("killed_container_restarts_with_back_off", lifecycle::killed_container_restarts),
         shared.trial("deleted_pod_is_replaced", lifecycle::deleted_pod_is_replaced),

@@ -55,6 +55,7 @@ const ROWS: &[[&str; 5]] = &[
     ["resourceclaim-controller", "resource-claim-controller", "resource-claim-controller", "resource_claim", "concurrent-resourceclaim-syncs"],
     ["persistentvolume-binder-controller", "persistentvolume-binder", "persistent-volume-binder", "claims", ""],
     ["local-volume-provisioner-controller", "local-volume-provisioner", "local-volume-provisioner", "local_volume", ""],
+    ["node-load-balancer-controller", "node-load-balancer", "service-controller", "node_load_balancer", ""],
     ["persistentvolume-expander-controller", "persistentvolume-expander", "expand-controller", "volume_expand", ""],
     ["persistentvolume-attach-detach-controller", "attachdetach", "attachdetach-controller", "pvcs", ""],
     ["ephemeral-volume-controller", "ephemeral-volume", "ephemeral-volume-controller", "ephemeral_volume", "concurrent-ephemeralvolume-syncs"],

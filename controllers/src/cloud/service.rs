@@ -25,18 +25,18 @@ use serde_json::{Value, json};
 pub const CONTROLLER: Controller =
     Controller { name: "service-lb-controller", workers: 1, keys: &keys, plan: &plan };
 
-const FINALIZER: &str = "service.kubernetes.io/load-balancer-cleanup";
+pub(super) const FINALIZER: &str = "service.kubernetes.io/load-balancer-cleanup";
 /// The cause of a refusal may end without a change that the provider hears of.
 const REFUSAL_RETRY: Duration = Duration::from_secs(60);
 
 /// Makes the writes of one plan.
-struct Steps<'a> {
-    service: &'a Service,
-    condition_type: &'static str,
-    now: Timestamp,
+pub(super) struct Steps<'a> {
+    pub service: &'a Service,
+    pub condition_type: &'static str,
+    pub now: Timestamp,
 }
 
-fn write(service: &Service, patch: Value) -> Action {
+pub(super) fn write(service: &Service, patch: Value) -> Action {
     Action::Patch { target: Target::exactly(service), subresource: "status", patch }
 }
 
@@ -109,7 +109,7 @@ impl Steps<'_> {
         write(self.service, json!({ "metadata": { "finalizers": finalizers }, "status": status }))
     }
 
-    fn set_status(&self, wanted: &[LoadBalancerIngress], words: [&str; 3]) -> Option<Action> {
+    pub(super) fn set_status(&self, wanted: &[LoadBalancerIngress], words: [&str; 3]) -> Option<Action> {
         let condition = self.new_condition(words);
         if ingress(self.service) == wanted && self.condition() == Some(&condition) {
             return None;
@@ -133,7 +133,7 @@ impl Steps<'_> {
         Condition { type_, status, reason, message, last_transition_time, observed_generation: None }
     }
 
-    fn conditions_with(&self, ours: Option<&Condition>) -> Vec<Condition> {
+    pub(super) fn conditions_with(&self, ours: Option<&Condition>) -> Vec<Condition> {
         let present = self.service.status.iter().flat_map(|status| status.conditions.iter().flatten());
         present.filter(|one| one.type_ != self.condition_type).chain(ours).cloned().collect()
     }

@@ -178,6 +178,7 @@ impl Session {
             }
             "feature-gates" => settings.features = balsa_base::flags::kubernetes::Features::of(value),
             "cloud" => settings.cloud = super::cloud::of_script(value),
+            "node-load-balancer" => settings.node_load_balancer = Some(value == "true"),
             "root-ca" => settings.root_ca_pem = Some(value.to_owned()),
             "max-endpoints-per-slice" => settings.max_endpoints_per_slice = value.parse().expect("a number"),
             "node-monitor-grace-period" => {

@@ -15,6 +15,7 @@ mod access;
 mod affinity;
 mod args;
 mod auth_url;
+mod balanced_ports;
 mod cors;
 mod endpoints;
 mod feed;

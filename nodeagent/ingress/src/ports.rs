@@ -48,6 +48,10 @@ impl Ports {
         !self.waiting.is_empty()
     }
 
+    pub fn is_open(&self, port: u16) -> bool {
+        self.open.contains_key(&port)
+    }
+
     /// Returns the cause for each wanted port that is not open.
     pub async fn align(&mut self, wanted: &BTreeSet<u16>, now: Instant) -> BTreeMap<u16, String> {
         self.waiting.retain(|port, _| wanted.contains(port));

@@ -22,7 +22,7 @@ use crate::report::{self, Report};
 use crate::roster::{self, Member, Roster};
 use crate::target_port::{self, TargetPorts};
 use crate::world::World;
-use crate::{Args, self_signed};
+use crate::{Args, balanced_ports, self_signed};
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -128,7 +128,14 @@ impl Controller {
         let roster = self.roster.borrow_and_update().clone();
         let writer = roster.0.first().cloned();
         let Args { http_port, https_port, .. } = self.args;
-        let is_free = |port| port != http_port && port != https_port && self.ports.is_free(port);
+        let mut balanced = balanced_ports::of(&world.services.list(), &self.args.publish_address);
+        balanced.retain(|port, _| !self.ports.is_open(*port));
+        let is_free = |port| {
+            port != http_port
+                && port != https_port
+                && !balanced.contains_key(&port)
+                && self.ports.is_free(port)
+        };
         target_port::assign(&mut self.target_ports, &world.gateway_api, is_free);
         let target_ports = self.target_ports.clone();
         let input = Input {
@@ -145,9 +152,11 @@ impl Controller {
         };
         // The hook has logged a panic, and the former table goes on serving.
         let Ok(plan) = balsa_base::task::spawn_blocking(move || plan(&input)).await else { return };
-        let wanted = plan.table.keys().copied().collect();
+        balanced.retain(|port, _| plan.table.contains_key(port));
+        let wanted = plan.table.keys().copied().filter(|port| !balanced.contains_key(port)).collect();
         self.proxy.install(plan.table);
-        let failed = self.ports.align(&wanted, Instant::now()).await;
+        let mut failed = self.ports.align(&wanted, Instant::now()).await;
+        failed.append(&mut balanced);
         let own = is_needed.then(|| Member {
             name: self.args.name.clone(),
             addresses: self.args.publish_address.clone(),

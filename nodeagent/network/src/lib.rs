@@ -18,3 +18,5 @@ mod run;
 pub use args::Args;
 pub use limits::CRI_SANDBOX;
 pub use run::{Config, Error, remove, start, start_policies};
+#[doc(hidden)]
+pub use run::{Options, start_with};

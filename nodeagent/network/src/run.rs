@@ -23,7 +23,7 @@ use crate::dns::{self, Resolver, Upstreams, Zone};
 use crate::pod_network::cni::folders::Folders;
 use crate::pod_network::{self, NetworkConfig};
 use crate::policy::{self, Enforcer, Policies};
-use crate::proxy::{self, Balanced, DNS_PORT, DnsRedirect, Feed, NodeView, Proxy, ProxyMode};
+use crate::proxy::{self, Balanced, DNS_PORT, DnsRedirect, Feed, Host, NodeView, Proxy, ProxyMode};
 
 pub struct Config {
     pub args: Args,
@@ -36,6 +36,14 @@ pub struct Config {
     pub wireguard_key_file: PathBuf,
     /// `None`: the proxy uses the node's client.
     pub proxy_client: Option<ClientConfig>,
+}
+
+/// The settings that only a `KubeProxyConfiguration` has.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Options {
+    /// `iptables.localhostNodePorts: false`, which holds in every mode.
+    pub closes_localhost: bool,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -59,7 +67,20 @@ pub fn start<'a>(
     tasks: &'a TaskTracker,
     shutdown: &'a CancellationToken,
 ) -> BoxFuture<'a, Result<Option<watch::Receiver<Balanced>>, Error>> {
-    Box::pin(start_enabled(config, client, tasks, shutdown))
+    start_with(config, Options::default(), client, tasks, shutdown)
+}
+
+/// [`start`] with all settings.
+#[doc(hidden)]
+#[inline(never)]
+pub fn start_with<'a>(
+    config: &'a Config,
+    options: Options,
+    client: &'a Client,
+    tasks: &'a TaskTracker,
+    shutdown: &'a CancellationToken,
+) -> BoxFuture<'a, Result<Option<watch::Receiver<Balanced>>, Error>> {
+    Box::pin(start_enabled(config, options, client, tasks, shutdown))
 }
 
 /// Starts to enforce NetworkPolicy, or removes the rules of an earlier start.
@@ -108,6 +129,7 @@ pub fn remove(config: &Config) -> BoxFuture<'_, ()> {
 
 async fn start_enabled(
     config: &Config,
+    options: Options,
     client: &Client,
     tasks: &TaskTracker,
     shutdown: &CancellationToken,
@@ -130,11 +152,17 @@ async fn start_enabled(
             if let Err(error) = proxy::remove().await {
                 error!(%error, "the service rules of an earlier start were not removed");
             }
+            let withdrawal = proxy::withdraw_balancer_report(client.clone(), config.node_name.clone());
+            tasks.spawn_boxed(shutdown.clone().run_until_cancelled_owned(withdrawal));
             None
         }
         mode => {
-            let redirect = dns.as_ref().and_then(|dns| dns.redirect);
-            Some(Proxy::open_in(mode, &config.args.proxy, node_view(config), redirect, &mut feed).await?)
+            let host = Host {
+                node_client: client.clone(),
+                dns_redirect: dns.as_ref().and_then(|dns| dns.redirect),
+                has_localhost_node_ports: !options.closes_localhost,
+            };
+            Some(Proxy::open_in(mode, &config.args.proxy, node_view(config), host, &mut feed).await?)
         }
     };
     pod_network::start(network_config(config), client, &mut nodes, tasks, shutdown).await?;

@@ -33,6 +33,8 @@ pub struct ClusterSettings {
     pub load_balancer_ranges: Vec<String>,
     /// Stays set once a range was given: Services with their finalizer need the cloud controllers to be deleted.
     pub has_cloud: bool,
+    /// Off unless a new cluster or the administrator has set it, so that an upgrade opens no port.
+    pub node_load_balancer: bool,
     pub pod_network: balsa_network::pod_network::Mode,
     pub ingress: bool,
     pub metrics_api: bool,
@@ -61,6 +63,7 @@ impl Default for ClusterSettings {
             runtime_config: None,
             load_balancer_ranges: Vec::new(),
             has_cloud: false,
+            node_load_balancer: false,
             pod_network: Default::default(),
             ingress: true,
             metrics_api: true,

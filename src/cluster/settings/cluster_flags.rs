@@ -2,6 +2,7 @@
 
 use std::ffi::OsString;
 use std::fmt::Display;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
@@ -60,6 +61,10 @@ pub struct ClusterFlags {
     /// them.
     #[arg(long, value_name = "RANGES", value_delimiter = ',', num_args = 0..=1, value_parser = range)]
     load_balancer_range: Option<Vec<RangeOrEmpty>>,
+
+    /// Give LoadBalancer Services the nodes' own addresses while there is no --load-balancer-range [default: true in a new cluster]
+    #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    node_load_balancer: Option<bool>,
 
     /// Feature gates of the control plane, as comma-separated NAME=true|false.
     #[arg(long, value_name = "GATES", value_parser = gates::parse)]
@@ -132,7 +137,8 @@ impl ClusterFlags {
         unchanged("service-cidr", self.service_cidr, cluster.service_range)?;
         unchanged("cluster-domain", self.cluster_domain.as_ref(), &cluster.domain)?;
         cluster.is_spare &= !self.take_over;
-        self.apply_ranges(cluster)?;
+        cluster.node_load_balancer = self.node_load_balancer.unwrap_or(cluster.node_load_balancer);
+        self.apply_ranges(cluster, state.place.address)?;
         for (given, kept) in [
             (&self.control_plane_endpoint, &mut cluster.control_plane_endpoint),
             (&self.feature_gates, &mut cluster.feature_gates),
@@ -162,10 +168,16 @@ impl ClusterFlags {
             (None, None, None, None);
     }
 
-    fn apply_ranges(&self, cluster: &mut ClusterSettings) -> Result<()> {
+    fn apply_ranges(&self, cluster: &mut ClusterSettings, own: IpAddr) -> Result<()> {
         ranges::check(cluster)?;
         let Some(ranges) = &self.load_balancer_range else { return Ok(()) };
-        let ranges: Vec<_> = ranges.iter().flatten().collect();
+        let mut ranges: Vec<_> = ranges.iter().flatten().collect();
+        // A range of just this machine's address asks for what the node load balancer does.
+        if cluster.node_load_balancer
+            && ranges.iter().flat_map(|range| range.addresses()).all(|one| own == one)
+        {
+            ranges.clear();
+        }
         ensure!(
             ranges.is_empty() || cluster.service_range.iter().any(|range| range.addr().is_ipv4()),
             "--load-balancer-range gives IPv4 addresses, and this cluster's Services have only IPv6: leave the flag out"

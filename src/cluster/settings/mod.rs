@@ -42,6 +42,8 @@ impl Settings {
         let mut state = found.unwrap_or_else(|| {
             let mut state = State::first(&name);
             args.cluster.found(&mut state.cluster);
+            // A restore also founds a cluster, but its pending Services must not open ports.
+            state.cluster.node_load_balancer = true;
             state
         });
         crate::cluster::machines::restore_stage::check_may_start(&layout, &state)?;

@@ -28,6 +28,7 @@ pub const FIELDS: &[(&str, &str)] = &[
     ("load-balancer-range", "load_balancer_ranges"),
     ("local-storage", "local_storage"),
     ("metrics-api", "metrics_api"),
+    ("node-load-balancer", "node_load_balancer"),
     ("pod-network", "pod_network"),
     ("runtime-config", "runtime_config"),
 ];

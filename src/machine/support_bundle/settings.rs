@@ -17,7 +17,7 @@ const MACHINE_FIELDS: &str = "identity place is_open is_voter is_removed restore
     view/store_endpoints cluster/id cluster/epoch cluster/pod_range cluster/service_range cluster/domain \
     cluster/control_plane_endpoint cluster/control_plane_vip cluster/tls_sans cluster/certificate_lifetime cluster/etcd_servers cluster/feature_gates \
     cluster/runtime_config cluster/load_balancer_ranges cluster/pod_network cluster/ingress cluster/local_storage \
-    cluster/has_chaos cluster/exposes_metrics cluster/metrics_api cluster/applies_manifests";
+    cluster/node_load_balancer cluster/has_chaos cluster/exposes_metrics cluster/metrics_api cluster/applies_manifests";
 
 /// Flags and fields of the configuration file whose values are safe, in lower case and without dashes and underscores.
 const SAFE_SETTINGS: &str = "address advertiseaddress allowedunsafesysctls apiversion authorizationmode backupevery backupkeep \

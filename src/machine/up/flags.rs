@@ -60,8 +60,11 @@ pub fn apiserver(settings: &Settings) -> Result<balsa_apiserver::Config> {
 }
 
 pub fn controllers(settings: &Settings) -> Result<ManagerConfig> {
-    let args = Line::of(settings, Part::Controllers).parse::<ControllersArgs>()?;
-    let mut config = args.load().context("settings of the controllers")?;
+    let cluster = &settings.state.cluster;
+    let mut line = Line::of(settings, Part::Controllers);
+    // This is not printed, because kube-controller-manager refuses it.
+    line.flag("node-load-balancer", cluster.node_load_balancer && cluster.load_balancer_ranges.is_empty());
+    let mut config = line.parse::<ControllersArgs>()?.load().context("settings of the controllers")?;
     keep_identity(settings, config.leader_election.as_mut());
     Ok(config)
 }

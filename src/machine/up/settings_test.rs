@@ -53,6 +53,20 @@ fn a_second_start() {
 }
 
 #[test]
+fn only_a_new_cluster_opens_load_balancer_ports_by_itself() {
+    let folder = tempfile::tempdir().unwrap();
+    let own_range = "--node-ip 192.0.2.1 --load-balancer-range 192.0.2.1-192.0.2.1";
+    let Settings { state, layout, .. } = resolve(folder.path(), own_range).unwrap();
+    assert!(state.cluster.node_load_balancer && state.cluster.load_balancer_ranges.is_empty());
+    let mut released = serde_json::to_value(&state).unwrap();
+    released["cluster"].as_object_mut().unwrap().remove("node_load_balancer").unwrap();
+    std::fs::write(layout.machine_file(), released.to_string()).unwrap();
+    for (line, is_on) in [("", false), (own_range, false), ("--node-load-balancer", true)] {
+        assert_eq!(resolve(folder.path(), line).unwrap().state.cluster.node_load_balancer, is_on, "{line}");
+    }
+}
+
+#[test]
 fn an_empty_value_clears_a_remembered_setting() {
     for (flag, value) in [
         ("--control-plane-endpoint", "api.example"),

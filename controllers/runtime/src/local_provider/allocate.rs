@@ -23,7 +23,7 @@ pub fn ensure(ranges: &[AddressRange], world: &World, service: &Service) -> Bala
     present
         .and_then(|address| keep(ranges, world, service, address))
         .or_else(|| claim::publishable(world, service).map(ready))
-        .unwrap_or_else(|| match choose(ranges, &used_addresses(world), requested) {
+        .unwrap_or_else(|| match choose(ranges, world, requested) {
             Ok(address) => Balancer::InProgress(vec![claim::create(address, service)]),
             Err((reason, message)) => Balancer::Refused { reason, message },
         })
@@ -56,12 +56,26 @@ fn keep(ranges: &[AddressRange], world: &World, service: &Service, address: Ipv4
 /// The error is a reason and a message.
 fn choose(
     ranges: &[AddressRange],
-    used: &BTreeSet<Ipv4Addr>,
+    world: &World,
     requested: Option<Ipv4Addr>,
 ) -> Result<Ipv4Addr, (&'static str, String)> {
+    let used = used_addresses(world);
+    let of_nodes = node_addresses(world);
+    let has_only_nodes = !ranges.is_empty()
+        && ranges.iter().flat_map(|range| range.addresses()).all(|address| of_nodes.contains(&address));
     let listed: Vec<_> = ranges.iter().map(ToString::to_string).collect();
     let flag = format!("--load-balancer-range [{}]", listed.join(","));
     match requested {
+        _ if has_only_nodes => Err((
+            "RangeHasOnlyNodes",
+            format!(
+                "{flag} has only addresses of nodes: give unused ones, or share the nodes' addresses with \
+                 balsa config unset load-balancer-range and balsa config set node-load-balancer=true"
+            ),
+        )),
+        None if ranges.is_empty() => {
+            Err(("RangeExhausted", "there is no --load-balancer-range: give one".to_owned()))
+        }
         Some(address) if !is_within(ranges, address) => {
             Err(("OutOfRange", format!("loadBalancerIP {address} is outside {flag}: choose one inside")))
         }
@@ -82,11 +96,16 @@ fn choose(
 
 /// Besides claims, this has the addresses of nodes and those that other implementations gave out.
 fn used_addresses(world: &World) -> BTreeSet<Ipv4Addr> {
-    let (claims, nodes, services) = (world.ip_addresses.list(), world.nodes.list(), world.services.list());
-    let claimed = claims.iter().filter_map(|claim| claim.metadata.name.as_ref());
-    let of_nodes = nodes.iter().flat_map(|node| node::addresses(node)).map(|one| &one.address);
-    let parsed = claimed.chain(of_nodes).filter_map(|text| text.parse().ok());
-    parsed.chain(services.iter().flat_map(|service| published(service))).collect()
+    let mut used = node_addresses(world);
+    let claims = world.ip_addresses.list();
+    used.extend(claims.iter().filter_map(|claim| claim.metadata.name.as_ref()?.parse::<Ipv4Addr>().ok()));
+    used.extend(world.services.list().iter().flat_map(|service| published(service)));
+    used
+}
+
+fn node_addresses(world: &World) -> BTreeSet<Ipv4Addr> {
+    let nodes = world.nodes.list();
+    nodes.iter().flat_map(|node| node::addresses(node)).filter_map(|one| one.address.parse().ok()).collect()
 }
 
 fn is_within(ranges: &[AddressRange], address: Ipv4Addr) -> bool {

@@ -65,11 +65,14 @@ impl Provider for Local {
         CONDITION
     }
 
-    /// Without a range, a new Service without a class is left to another implementation.
+    /// Without a range, a Service without a class is left to another implementation, unless it has our address.
     fn accepts(&self, service: &Service) -> bool {
         match service.spec.as_ref().and_then(|spec| spec.load_balancer_class.as_deref()) {
             Some(class) => class == CLASS,
-            None => !self.ranges.is_empty() || condition(service, CONDITION).is_some(),
+            None => {
+                !self.ranges.is_empty()
+                    || (condition(service, CONDITION).is_some() && !ingress(service).is_empty())
+            }
         }
     }
 

@@ -22,7 +22,9 @@ pub(crate) fn of(actor: &'static str, world: &World, key: &ObjectKey) -> Cause {
         "namespace" | "serviceaccount" | "root-ca-certificate-publisher" => {
             revision(world.namespaces.find(key))
         }
-        "endpoints" | "endpointslice" | "service-lb" => revision(world.services.find(key)),
+        "endpoints" | "endpointslice" | "service-lb" | "node-load-balancer" => {
+            revision(world.services.find(key))
+        }
         "endpointslice-mirroring" => revision(world.endpoints.find(key)),
         "service-cidr" => revision(world.service_cidrs.find(key)),
         "disruption" => revision(world.disruption_budgets.find(key)),

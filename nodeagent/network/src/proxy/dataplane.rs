@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tracing::{info, warn};
 
 use super::ledger::Ledger;
-use super::model::{Change, Family, Front, Model};
+use super::model::{Change, Family, Front, Model, Protocol};
 use super::nftables::Layout;
 use super::settings::RuleConfig;
 use super::tally::Tally;
@@ -81,6 +81,12 @@ impl Dataplane {
             None => route,
         });
         self.ledger.set(service, routes.collect());
+    }
+
+    /// The Service that has this node port.
+    pub fn node_port_owner(&self, protocol: Protocol, port: u16) -> Option<Arc<str>> {
+        let front = Front { address: self.config.family.unspecified(), protocol, port };
+        self.ledger.route(&front).map(|route| route.service.clone())
     }
 
     pub fn needs_rewrite(&self) -> bool {

@@ -39,6 +39,16 @@ pub fn plan<'a>(
     slices: impl Iterator<Item = &'a EndpointSlice> + Clone,
     node: &NodeView,
 ) -> Model {
+    plan_with(service, slices, node, &[])
+}
+
+/// `granted` are the node's own addresses that count as load balancer addresses of the Service.
+pub(super) fn plan_with<'a>(
+    service: &Service,
+    slices: impl Iterator<Item = &'a EndpointSlice> + Clone,
+    node: &NodeView,
+    granted: &[IpAddr],
+) -> Model {
     let slices = slices
         .filter(|slice| slice.metadata.labels.as_ref().is_none_or(|labels| !labels.contains_key(HEADLESS)));
     let mut model = Model::default();
@@ -55,7 +65,7 @@ pub fn plan<'a>(
     {
         for port in service.spec.iter().flat_map(|spec| spec.ports.iter().flatten()) {
             let endpoints = Endpoints::of(slices.clone(), port, Family::of(cluster_ip));
-            model.merge(&plan_port(service, port, cluster_ip, &endpoints, node).unwrap_or_default());
+            model.merge(&plan_port(service, port, cluster_ip, &endpoints, node, granted).unwrap_or_default());
         }
     }
     model
@@ -67,6 +77,7 @@ fn plan_port(
     cluster_ip: IpAddr,
     endpoints: &Endpoints,
     node: &NodeView,
+    granted: &[IpAddr],
 ) -> Option<Model> {
     let (spec, family) = (service.spec.as_ref()?, Family::of(cluster_ip));
     let protocol = Protocol::parse(port.protocol.as_deref())?;
@@ -109,7 +120,7 @@ fn plan_port(
     for address in spec.external_ips.iter().flatten().filter_map(|text| address(text)) {
         add(external(Front { address, ..front }, None));
     }
-    for address in load_balancer_addresses(service) {
+    for address in load_balancer_addresses(service).into_iter().chain(granted.iter().copied()) {
         let of_family =
             |ranges: Vec<IpNet>| ranges.into_iter().filter(|range| family.has(range.addr())).collect();
         add(external(Front { address, ..front }, source_ranges(service).map(of_family)));

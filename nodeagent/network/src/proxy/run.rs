@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use balsa_base::backoff::Backoff;
-use balsa_client::{Event, ObjectKey};
+use balsa_client::{Client, Event, ObjectKey};
 use futures::future::OptionFuture;
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
@@ -21,8 +21,10 @@ use tracing::warn;
 use super::balanced::{Balanced, Share};
 use super::dataplane::{Backend, Dataplane};
 use super::endpoints::has_zone_hints;
+use super::localhost::Localhost;
 use super::model::{Family, Model};
-use super::plan::{NodeView, is_for_another_proxy, plan};
+use super::node_balancer::{NodeBalancer, Port, Request};
+use super::plan::{NodeView, is_for_another_proxy, plan_with};
 use super::settings::RuleConfig;
 use super::zone::ZoneWatch;
 use super::{
@@ -49,6 +51,8 @@ pub struct Proxy {
     /// The Services whose plan depends on the zone.
     hinted: BTreeSet<Arc<str>>,
     dataplanes: [Dataplane; 2],
+    node_balancer: NodeBalancer,
+    localhost: Localhost,
     pause: Duration,
     check_period: Option<Duration>,
     /// After a failure: when a rewrite may be tried, and the pause that led there.
@@ -57,31 +61,44 @@ pub struct Proxy {
     published: watch::Sender<Balanced>,
 }
 
+/// The proxy's ties to the rest of the node agent.
+pub(crate) struct Host {
+    /// It may write the Node, which the client of the feed may not.
+    pub node_client: Client,
+    pub dns_redirect: Option<DnsRedirect>,
+    pub has_localhost_node_ports: bool,
+}
+
 impl Proxy {
     /// Opens the proxy with its default settings. Fails if this machine supports no mode.
     pub async fn open(node: NodeView, feed: &mut Feed) -> Result<Self, Error> {
-        Self::open_in(ProxyMode::Nftables, &ProxySettings::default(), node, None, feed).await
+        let host =
+            Host { node_client: feed.client.clone(), dns_redirect: None, has_localhost_node_ports: true };
+        Self::open_in(ProxyMode::Nftables, &ProxySettings::default(), node, host, feed).await
     }
 
     pub(crate) async fn open_in(
         mode: ProxyMode,
         settings: &ProxySettings,
         node: NodeView,
-        dns_redirect: Option<DnsRedirect>,
+        host: Host,
         feed: &mut Feed,
     ) -> Result<Self, Error> {
         let (backend, tuning) = (Backend::choose(mode).await?, settings.tuning(mode));
         let configs = Family::ALL.map(|family| RuleConfig {
-            dns_redirect: dns_redirect.filter(|redirect| family.has(redirect.0)),
+            dns_redirect: host.dns_redirect.filter(|redirect| family.has(redirect.0)),
             ..settings.rule_config(mode, &node, family)
         });
-        let node_port_ranges = configs.iter().flat_map(|config| config.node_port_ranges.clone()).collect();
+        let node_port_ranges: Vec<_> =
+            configs.iter().flat_map(|config| config.node_port_ranges.clone()).collect();
         Ok(Self {
             services: feed.services.store().into(),
             slices: feed.slices.store().into(),
             service_events: feed.services.subscribe(),
             slice_events: feed.slices.subscribe(),
             zone: ZoneWatch::new(feed.client.clone(), &node.name),
+            node_balancer: NodeBalancer::new(host.node_client, &node),
+            localhost: Localhost::new(if host.has_localhost_node_ports { &node_port_ranges } else { &[] }),
             node,
             dirty: BTreeSet::new(),
             hinted: BTreeSet::new(),
@@ -118,7 +135,11 @@ impl Proxy {
         loop {
             let sync_at = self.sync_time(pause_end);
             tokio::select! {
-                alive = self.take_event() => alive?,
+                news = self.take_event() => {
+                    if news? == News::BalancerIsDue {
+                        self.decide_ports().await;
+                    }
+                }
                 Some(()) = OptionFuture::from(sync_at.map(sleep_until)) => {
                     self.sync().await;
                     pause_end = Instant::now() + self.pause;
@@ -147,8 +168,9 @@ impl Proxy {
     }
 
     /// Marks the Services that the next event is about. Returns `None` when no more can come. Safe to cancel.
-    async fn take_event(&mut self) -> Option<()> {
+    async fn take_event(&mut self) -> Option<News> {
         tokio::select! {
+            () = self.node_balancer.due(), if self.dirty.is_empty() => return Some(News::BalancerIsDue),
             event = self.service_events.recv() => self.dirty.extend(services_of(event?)),
             event = self.slice_events.recv() => self.dirty.extend(services_of(event?)),
             zone = self.zone.other_than(&self.node.zone) => {
@@ -156,15 +178,29 @@ impl Proxy {
                 self.dirty.append(&mut self.hinted);
             }
         }
-        Some(())
+        Some(News::Marked)
     }
 
-    async fn sync(&mut self) {
-        let began = Instant::now();
+    /// Marks the Services that gain or lose the node's addresses.
+    async fn decide_ports(&mut self) {
+        let dataplanes = &self.dataplanes;
+        let owner =
+            |port: Port| dataplanes.iter().find_map(|one| one.node_port_owner(port.protocol, port.number));
+        self.dirty.extend(self.node_balancer.decide(owner).await);
+    }
+
+    async fn replan_dirty(&mut self) {
         for name in std::mem::take(&mut self.dirty) {
             self.replan(&name);
             tokio::task::consume_budget().await;
         }
+    }
+
+    async fn sync(&mut self) {
+        let began = Instant::now();
+        self.replan_dirty().await;
+        self.decide_ports().await;
+        self.replan_dirty().await;
         let may_rewrite = self.retry.is_none_or(|(at, _)| at <= began);
         let retry_in = self.retry.map_or(RETRY.first, |(_, pause)| RETRY.after(pause));
         let mut has_failed = false;
@@ -180,6 +216,7 @@ impl Proxy {
         self.balanced.are_rules_applied = !self.dataplanes.iter().any(Dataplane::needs_rewrite);
         if self.balanced.are_rules_applied {
             self.retry = None;
+            self.node_balancer.report();
         }
         if *self.published.borrow() != self.balanced {
             self.published.send_replace(self.balanced.clone());
@@ -200,11 +237,23 @@ impl Proxy {
                 self.zone.start();
             }
             let share = Share::of(&service, slices.clone(), &self.node.name);
+            let request =
+                share.as_ref().and_then(|share| Request::of(&service, share.local_endpoints, &self.node));
             self.balanced.services.extend(share.map(|share| (key, share)));
-            model = plan(&service, slices, &self.node);
+            model = plan_with(&service, slices, &self.node, self.node_balancer.set(name, request));
+        } else {
+            self.node_balancer.set(name, None);
         }
+        self.localhost.set(name, &model);
         self.dataplanes.iter_mut().for_each(|dataplane| dataplane.set(name, &model));
     }
+}
+
+#[derive(PartialEq)]
+enum News {
+    Marked,
+    /// Only while no Service is marked, since the next sync decides in any case.
+    BalancerIsDue,
 }
 
 fn services_of<K>(event: Event<Packed<K>>) -> impl Iterator<Item = Arc<str>> {

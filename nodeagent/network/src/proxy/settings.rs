@@ -42,7 +42,7 @@ impl FromStr for ProxyMode {
 
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct ProxySettings {
-    /// Serve NodePorts only on the node's primary addresses, or on its addresses in these CIDRs [default: all except loopback]
+    /// Serve NodePorts only on the node's primary addresses, or on its addresses in these CIDRs [default: all]
     #[arg(long, value_name = "primary|CIDRS")]
     pub nodeport_addresses: Option<NodePortAddresses>,
     /// Masquerade all traffic to ClusterIPs, including traffic from pods

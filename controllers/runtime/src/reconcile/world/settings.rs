@@ -48,6 +48,8 @@ pub struct Settings {
     /// Whether a mounted volume is detached from a failed node after a time (`--disable-force-detach-on-timeout`).
     pub forces_detach: bool,
     pub cloud: Cloud,
+    /// Whether LoadBalancer Services get the nodes' addresses. Unset, they are left alone (`--node-load-balancer`).
+    pub node_load_balancer: Option<bool>,
     pub signing: Signing,
     pub autoscaler: AutoscalerFlags,
 }
@@ -74,6 +76,7 @@ impl Default for Settings {
             provisions_volumes: true,
             forces_detach: true,
             cloud: Cloud::default(),
+            node_load_balancer: None,
             signing: Signing::default(),
             autoscaler: AutoscalerFlags::default(),
         }
