@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use balsa_base::listener::Limits;
 use balsa_client::ObjectKey;
-use hickory_proto::op::{Message, Query, ResponseCode};
+use hickory_proto::op::{Edns, Message, Query, ResponseCode};
 use hickory_proto::rr::{Name, RecordType};
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
@@ -42,6 +42,8 @@ pub fn zone() -> Zone {
         ),
         service("default", "web", json!({"clusterIP": "10.96.1.1", "ports": [{"name": "http", "port": 80}]})),
         service("default", "db", json!({"clusterIP": "None", "ports": [{"name": "sql", "port": 5432}]})),
+        service("default", "starting", json!({"clusterIP": "None", "ports": [{"port": 80}]})),
+        service("default", "portless", json!({"clusterIP": "10.96.1.3"})),
         external_name("default", "outside", "example.test"),
         external_name("other", "alias", "web.default.svc.cluster.local"),
     ];
@@ -85,8 +87,12 @@ fn query(name: &str, record_type: RecordType) -> Vec<u8> {
 }
 
 pub async fn ask(server: SocketAddr, name: &str, record_type: RecordType) -> Message {
+    exchange(server, &query(name, record_type)).await
+}
+
+async fn exchange(server: SocketAddr, query: &[u8]) -> Message {
     let socket = UdpSocket::bind("127.0.0.1:0").await.expect("socket");
-    socket.send_to(&query(name, record_type), server).await.expect("sent");
+    socket.send_to(query, server).await.expect("sent");
     let mut buffer = [0; 4096];
     let length = socket.recv(&mut buffer).await.expect("answer");
     Message::from_vec(&buffer[..length]).expect("message")
@@ -140,6 +146,13 @@ async fn names_of_the_cluster() {
             SRV,
             "SRV 0 50 5432 10-244-0-6.db.default.svc.cluster.local., SRV 0 50 5432 db-0.db.default.svc.cluster.local.",
         ),
+        ("db-0.db.default.svc.cluster.local.", SRV, "SRV 0 100 5432 db-0.db.default.svc.cluster.local."),
+        ("_http._tcp.web.default.svc.cluster.local.", A, "A 10.96.1.1"),
+        ("starting.default.svc.cluster.local.", A, "NXDOMAIN soa"),
+        ("portless.default.svc.cluster.local.", SRV, "soa"),
+        // The pod is not ready, so the query is forwarded.
+        ("7.0.244.10.in-addr.arpa.", PTR, "SERVFAIL"),
+        ("cluster.local.", RecordType::AXFR, "Query Refused"),
         ("10-1-2-3.default.pod.cluster.local.", A, "A 10.1.2.3"),
         ("not-an-address.default.pod.cluster.local.", A, "NXDOMAIN soa"),
         ("1.1.96.10.in-addr.arpa.", PTR, "PTR web.default.svc.cluster.local."),
@@ -157,6 +170,17 @@ async fn names_of_the_cluster() {
     let apex = ask(server, "cluster.local.", SOA).await;
     assert_eq!(apex.answers.len(), 1);
     assert!(apex.metadata.authoritative);
+}
+
+#[tokio::test]
+async fn the_dnssec_bit_of_a_query_is_copied() {
+    let server = serve(zone(), Vec::new()).await;
+    for is_set in [false, true] {
+        let mut message = Message::from_vec(&query("cluster.local.", RecordType::SOA)).unwrap();
+        message.edns.insert(Edns::new()).set_dnssec_ok(is_set);
+        let answer = exchange(server, &message.to_vec().unwrap()).await;
+        assert_eq!(answer.edns.unwrap().flags().dnssec_ok, is_set);
+    }
 }
 
 #[tokio::test]

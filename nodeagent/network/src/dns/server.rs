@@ -6,7 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use balsa_client::Store;
 use hickory_proto::op::{Edns, Header, HeaderCounts, Message, MessageType, Metadata, OpCode, ResponseCode};
-use hickory_proto::rr::Record;
+use hickory_proto::rr::{Record, RecordType};
 use hickory_server::net::runtime::Time;
 use hickory_server::server::{Request, RequestHandler, ResponseHandler, ResponseInfo};
 use hickory_server::zone_handler::MessageResponseBuilder;
@@ -115,6 +115,9 @@ impl Handler {
         }
         let Ok(info) = request.request_info() else { return Reply::error(ResponseCode::FormErr) };
         let query = info.query.original().clone();
+        if matches!(query.query_type, RecordType::AXFR | RecordType::IXFR) {
+            return Reply::error(ResponseCode::Refused);
+        }
         self.0.resolve(Lookup { query, flags: upstream_flags(request), client: request.src().ip() }).await
     }
 }
@@ -140,6 +143,8 @@ async fn send<R: ResponseHandler>(request: &Request, mut response: R, reply: &Re
     let edns = request.edns.as_ref().map(|asked| {
         let mut edns = Edns::new();
         edns.set_max_payload(asked.max_payload().clamp(512, UDP_PAYLOAD_BYTES));
+        // RFC 3225 §3: a validating resolver takes a server that clears this bit for one without DNSSEC.
+        edns.set_dnssec_ok(asked.flags().dnssec_ok);
         edns
     });
     let mut builder = MessageResponseBuilder::from_message_request(request);

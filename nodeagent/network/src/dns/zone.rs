@@ -10,7 +10,7 @@ use std::sync::Arc;
 use balsa_client::ObjectKey;
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::{Name, Record, RecordType};
-use k8s_openapi::api::core::v1::{Service, ServicePort};
+use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointSlice};
 
 use super::name::{Question, parse, reversed_address, to_dashed};
@@ -46,11 +46,29 @@ pub struct Zone {
     pub slices: PackedStore<EndpointSlice>,
 }
 
-/// A pod behind a service port, as far as DNS tells of it.
+/// One address of a Service, or of a pod behind it.
 struct Host {
+    /// Fully qualified, without the final dot.
     name: String,
     address: IpAddr,
-    ports: Vec<(String, String, u16)>,
+    ports: Vec<Port>,
+}
+
+#[derive(Clone)]
+struct Port {
+    name: String,
+    protocol: String,
+    number: u16,
+}
+
+impl Port {
+    fn new(name: Option<&str>, protocol: Option<&str>, number: i32) -> Option<Self> {
+        Some(Self {
+            name: name.unwrap_or_default().to_owned(),
+            protocol: protocol.unwrap_or("TCP").to_owned(),
+            number: number.try_into().ok()?,
+        })
+    }
 }
 
 impl Zone {
@@ -77,13 +95,23 @@ impl Zone {
                 None => self.no_name(),
             },
             Question::Endpoint { namespace, service, host } => {
-                self.endpoint_records(&owner, &namespace, &service, &host, record_type)
+                let Some(found) = self.service(&namespace, &service) else { return self.no_name() };
+                let name = format!("{host}.{}", self.name_of(&found));
+                let mut hosts = self.hosts(&found);
+                hosts.retain(|known| known.name == name);
+                self.host_records(&owner, &hosts, record_type)
             }
-            Question::Port { namespace, service, protocol, port } => match self.service(&namespace, &service)
-            {
-                Some(found) => self.port_records(&owner, &found, &protocol, port.as_deref(), record_type),
-                None => self.no_name(),
-            },
+            Question::Port { namespace, service, protocol, port } => {
+                let Some(found) = self.service(&namespace, &service) else { return self.no_name() };
+                let is_asked = |known: &Port| {
+                    known.protocol.eq_ignore_ascii_case(&protocol)
+                        && port.as_ref().is_none_or(|asked| *asked == known.name)
+                };
+                let mut targets = self.targets(&found);
+                targets.iter_mut().for_each(|target| target.ports.retain(is_asked));
+                targets.retain(|target| !target.ports.is_empty());
+                self.host_records(&owner, &targets, record_type)
+            }
             Question::Unknown => self.no_name(),
         }
     }
@@ -96,78 +124,32 @@ impl Zone {
                 None => self.no_data(),
             };
         }
-        if record_type == RecordType::SRV {
-            return self.port_records(owner, service, "", None, record_type);
-        }
-        let mut addresses = cluster_ips(service);
-        if addresses.is_empty() {
-            addresses.extend(self.hosts(service).iter().map(|host| host.address));
-        }
-        self.addresses(owner, record_type, addresses)
+        self.host_records(owner, &self.targets(service), record_type)
     }
 
-    fn endpoint_records(
-        &self,
-        owner: &Name,
-        namespace: &str,
-        service: &str,
-        host: &str,
-        record_type: RecordType,
-    ) -> Answer {
-        let Some(found) = self.service(namespace, service) else { return self.no_name() };
-        let addresses: BTreeSet<IpAddr> = self
-            .hosts(&found)
-            .into_iter()
-            .filter(|known| known.name == host)
-            .map(|known| known.address)
-            .collect();
-        if addresses.is_empty() {
-            return self.no_name();
-        }
-        self.addresses(owner, record_type, addresses)
-    }
-
-    /// An empty `protocol` or no `port` means all of them.
-    fn port_records(
-        &self,
-        owner: &Name,
-        service: &Arc<Service>,
-        protocol: &str,
-        port: Option<&str>,
-        record_type: RecordType,
-    ) -> Answer {
-        let is_asked = |name: &str, of_protocol: &str| {
-            (protocol.is_empty() || of_protocol.eq_ignore_ascii_case(protocol))
-                && port.is_none_or(|asked| asked == name)
-        };
-        let base = self.name_of(service);
-        // The addresses of each name and port: a target of two families has one SRV record.
-        let mut targets: BTreeMap<(String, u16), BTreeSet<IpAddr>> = BTreeMap::new();
-        let own = cluster_ips(service);
-        if own.is_empty() {
-            for host in self.hosts(service) {
-                for (_, _, port) in host.ports.iter().filter(|(name, protocol, _)| is_asked(name, protocol)) {
-                    targets.entry((format!("{}.{base}", host.name), *port)).or_default().insert(host.address);
-                }
-            }
-        } else {
-            targets.extend(
-                service_ports(service)
-                    .filter(|port| is_asked(port_name(port), protocol_of(port)))
-                    .filter_map(|port| Some(((base.clone(), u16::try_from(port.port).ok()?), own.clone()))),
-            );
-        }
-        if targets.is_empty() {
+    /// A name without hosts does not exist, also that of a headless Service without ready pods.
+    fn host_records(&self, owner: &Name, hosts: &[Host], record_type: RecordType) -> Answer {
+        if hosts.is_empty() {
             return self.no_name();
         }
         if record_type != RecordType::SRV {
+            return self.addresses(owner, record_type, hosts.iter().map(|host| host.address).collect());
+        }
+        // The addresses of each name and port: a target of two families has one SRV record.
+        let mut targets: BTreeMap<(&str, u16), BTreeSet<IpAddr>> = BTreeMap::new();
+        for host in hosts {
+            for port in &host.ports {
+                targets.entry((host.name.as_str(), port.number)).or_default().insert(host.address);
+            }
+        }
+        if targets.is_empty() {
             return self.no_data();
         }
         let count = targets.len();
         let mut answers = Vec::new();
         let mut additionals = Vec::new();
         for ((target, port), addresses) in targets {
-            let Some(target) = records::fully_qualified(&target) else { continue };
+            let Some(target) = records::fully_qualified(target) else { continue };
             for additional in addresses.into_iter().map(|address| records::address(&target, address)) {
                 if !additionals.contains(&additional) {
                     additionals.push(additional);
@@ -186,8 +168,8 @@ impl Zone {
         for slice in self.slices.by_index(BY_ADDRESS, &text) {
             let Some(service) = crate::proxy::service_of(&slice) else { continue };
             let Some((namespace, service)) = service.split_once('/') else { continue };
-            let hosts =
-                slice.endpoints.iter().flatten().filter(|endpoint| endpoint.addresses.contains(&text));
+            let ready = slice.endpoints.iter().flatten().filter(|endpoint| is_ready(endpoint));
+            let hosts = ready.filter(|endpoint| endpoint.addresses.contains(&text));
             names.extend(
                 hosts.map(|host| {
                     format!("{}.{service}.{namespace}.svc.{}", host_name(host, &text), self.domain)
@@ -219,8 +201,26 @@ impl Zone {
         if self.services.has_namespace(namespace) { self.no_data() } else { self.no_name() }
     }
 
-    /// Ready endpoints of a service, in a stable order.
+    /// The addresses to which the name of a Service leads: its own, or those of its pods if it is headless.
+    fn targets(&self, service: &Service) -> Vec<Host> {
+        let own = cluster_ips(service);
+        if own.is_empty() {
+            return self.hosts(service);
+        }
+        let ports: Vec<Port> = service
+            .spec
+            .iter()
+            .flat_map(|spec| spec.ports.iter().flatten())
+            .filter_map(|port| Port::new(port.name.as_deref(), port.protocol.as_deref(), port.port))
+            .collect();
+        own.into_iter()
+            .map(|address| Host { name: self.name_of(service), address, ports: ports.clone() })
+            .collect()
+    }
+
+    /// Ready endpoints of a service.
     fn hosts(&self, service: &Service) -> Vec<Host> {
+        let base = self.name_of(service);
         let meta = &service.metadata;
         let key = format!(
             "{}/{}",
@@ -230,23 +230,20 @@ impl Zone {
         let slices = self.slices.by_index(BY_SERVICE, &key);
         let mut hosts = Vec::new();
         for slice in slices.iter().filter(|slice| slice.address_type != "FQDN") {
-            let ports: Vec<(String, String, u16)> = slice
+            let ports: Vec<Port> = slice
                 .ports
                 .iter()
                 .flatten()
-                .filter_map(|port| {
-                    let protocol = port.protocol.clone().unwrap_or_else(|| "TCP".to_owned());
-                    Some((port.name.clone().unwrap_or_default(), protocol, u16::try_from(port.port?).ok()?))
-                })
+                .filter_map(|port| Port::new(port.name.as_deref(), port.protocol.as_deref(), port.port?))
                 .collect();
             for endpoint in slice.endpoints.iter().flatten().filter(|endpoint| is_ready(endpoint)) {
                 hosts.extend(endpoint.addresses.iter().filter_map(|text| {
                     let address = text.parse().ok()?;
-                    Some(Host { name: host_name(endpoint, text), address, ports: ports.clone() })
+                    let name = format!("{}.{base}", host_name(endpoint, text));
+                    Some(Host { name, address, ports: ports.clone() })
                 }));
             }
         }
-        hosts.sort_by(|a, b| (&a.name, a.address).cmp(&(&b.name, b.address)));
         hosts
     }
 
@@ -327,18 +324,6 @@ fn cluster_ips(service: &Service) -> BTreeSet<IpAddr> {
     let texts =
         service.spec.iter().flat_map(|spec| spec.cluster_ips.iter().flatten().chain(&spec.cluster_ip));
     texts.filter_map(|text| text.parse().ok()).collect()
-}
-
-fn service_ports(service: &Service) -> impl Iterator<Item = &ServicePort> {
-    service.spec.iter().flat_map(|spec| spec.ports.iter().flatten())
-}
-
-fn port_name(port: &ServicePort) -> &str {
-    port.name.as_deref().unwrap_or_default()
-}
-
-fn protocol_of(port: &ServicePort) -> &str {
-    port.protocol.as_deref().unwrap_or("TCP")
 }
 
 fn is_ready(endpoint: &Endpoint) -> bool {
