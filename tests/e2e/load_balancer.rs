@@ -1,6 +1,6 @@
 //! LoadBalancer Services on the node's own address, asked from outside, and node ports on localhost.
 
-use std::net::TcpListener;
+use std::net::{TcpListener, UdpSocket};
 
 use anyhow::{Context, Result, ensure};
 use balsa_lab::{Cluster, Host, eventually};
@@ -38,6 +38,8 @@ pub fn services_share_the_nodes_address(cluster: &mut Cluster) -> Result<()> {
 
     source_ranges_hold(cluster)?;
     the_host_takes_its_port(cluster)?;
+    datagrams_arrive(cluster)?;
+    a_restart_changes_no_owner(cluster)?;
     an_ingress_takes_no_port(cluster)?;
     kubectl(cluster, "delete service second game proxy ssh api")?;
     shows(cluster, "nodes", r"{.items[*].metadata.annotations.network\.balsa\.local/load-balancers}", "")?;
@@ -79,6 +81,37 @@ fn the_host_takes_its_port(cluster: &Cluster) -> Result<()> {
         cluster.host().outside_command("curl").args(["-s", "--max-time", "0.5", &url(7777)]).output()?;
         Ok(listener.accept().map(drop)?)
     })
+}
+
+/// The host has only the TCP port of this number. busybox has no server for UDP, so the endpoint is a socket of the test.
+fn datagrams_arrive(cluster: &Cluster) -> Result<()> {
+    let endpoint = cluster.host().run_inside(|| UdpSocket::bind((Host::ADDRESS, 0)))??;
+    endpoint.set_nonblocking(true)?;
+    let service = json!({
+        "apiVersion": "v1", "kind": "Service", "metadata": { "name": "voice" },
+        "spec": { "type": "LoadBalancer", "ports": [{ "port": 6443, "protocol": "UDP" }] },
+    });
+    let slice = json!({
+        "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4",
+        "metadata": { "name": "voice", "labels": { "kubernetes.io/service-name": "voice" } },
+        "ports": [{ "port": endpoint.local_addr()?.port(), "protocol": "UDP" }],
+        "endpoints": [{ "addresses": [Host::ADDRESS] }],
+    });
+    let manifest = apply(cluster, "voice.yaml", &format!("---\n{slice}\n---\n{service}"))?;
+    eventually("a datagram arrives", RUNNING, || {
+        let send = format!("echo >/dev/udp/{}/6443", Host::ADDRESS);
+        cluster.host().outside_command("bash").args(["-c", &send]).output()?;
+        Ok(endpoint.recv(&mut [0]).map(drop)?)
+    })?;
+    cluster.kubectl_ok(&["delete", "-f", &manifest]).map(drop)
+}
+
+/// The host's program has stopped by now, and may be restarting too.
+fn a_restart_changes_no_owner(cluster: &mut Cluster) -> Result<()> {
+    cluster.process().kill_nine()?;
+    cluster.resume()?;
+    has_event(cluster, "game", "before the node agent started")?;
+    is_served(cluster, "proxy", 80)
 }
 
 fn an_ingress_takes_no_port(cluster: &Cluster) -> Result<()> {
