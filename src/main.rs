@@ -47,6 +47,8 @@ enum Verb {
     Up(Box<settings::Args>),
     /// Add this machine to a cluster and start it. `balsa token create` prints the full command.
     Join(Box<join::Args>),
+    /// Say whether `balsa up` would start with these flags and the present files, without changing anything. Exits with 1 if it finds an error.
+    Check(Box<settings::Args>),
     /// Show store members, machines, certificates and backups, and how to fix each problem. Exits with 1 if it finds an error.
     Status(status::Args),
     /// Write this machine's status, logs, versions and network rules into one archive, without Secrets, keys or tokens.
@@ -178,7 +180,7 @@ fn parse() -> Result<Cli> {
     Ok(complaints::parse(command, words).unwrap_or_else(|error| error.exit()))
 }
 
-/// Whether an upgrade asks if this program could start with the line.
+/// Whether an upgrade or a change of settings asks if this program could start with the line.
 fn is_trial() -> bool {
     let words = Vec::from_iter(std::env::args_os());
     std::env::var_os(upgrade::TRIAL).is_some()
@@ -209,8 +211,9 @@ async fn run(verb: Verb) -> Result<ExitCode> {
         _ => {}
     }
     let outcome = match verb {
-        Verb::Up(args) if is_trial() => up::trial::run(*args),
-        Verb::Join(args) if is_trial() => up::trial::run(args.up),
+        Verb::Up(args) if is_trial() => up::trial::run(*args).await,
+        Verb::Join(args) if is_trial() => up::trial::run(args.up).await,
+        Verb::Check(args) => up::check::run(*args).await,
         Verb::Up(args) => {
             logging::init_machine(&args.log_level, args.log_format);
             shutdown::on_signal(&shutdown)?;

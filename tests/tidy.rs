@@ -4,6 +4,8 @@
 mod code_map;
 #[path = "tidy/compat.rs"]
 mod compat;
+#[path = "tidy/deletions.rs"]
+mod deletions;
 #[path = "tidy/imports.rs"]
 mod imports;
 #[path = "tidy/layers.rs"]
@@ -119,7 +121,7 @@ fn every_http2_server_sets_its_limit_of_cancelled_requests() {
 
 #[test]
 fn every_path_in_the_developer_docs_exists() {
-    let pages = ["ARCHITECTURE.md", "CONTRIBUTING.md", "docs/design/tests.md"];
+    let pages = ["ARCHITECTURE.md", "CONTRIBUTING.md", "docs/design/deletions.md", "docs/design/tests.md"];
     let text = pages.map(|page| read(&Path::new(ROOT).join(page))).concat();
     let named: BTreeSet<&str> =
         text.split('`').skip(1).step_by(2).filter(|word| looks_like_a_path(word)).collect();

@@ -86,7 +86,8 @@ async fn a_static_pod_stays_while_its_manifest_cannot_be_read() {
     let folder = tempfile::tempdir().unwrap();
     let (manifest, staged) = (folder.path().join("manifests/a.yaml"), folder.path().join("staged"));
     fs::create_dir(folder.path().join("manifests")).unwrap();
-    fs::write(&manifest, "{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: []}}").unwrap();
+    fs::write(&manifest, "{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [{name: a}]}}")
+        .unwrap();
     let (sender, mut sets) = mpsc::channel(1);
     tokio::spawn(static_pods::run(
         folder.path().join("manifests"),
@@ -96,9 +97,16 @@ async fn a_static_pod_stays_while_its_manifest_cannot_be_read() {
     ));
     let first = sets.recv().await.unwrap();
     assert_eq!(first.len(), 1);
-    symlink(&manifest, &staged).unwrap();
-    fs::rename(&staged, &manifest).unwrap();
+    fs::write(&manifest, "spec: [").unwrap();
     assert_eq!(sets.recv().await.unwrap(), first);
+    for target in [folder.path().join("unmounted"), manifest.clone()] {
+        symlink(target, &staged).unwrap();
+        fs::rename(&staged, &manifest).unwrap();
+        // One set may be in the channel already, and one on its way.
+        for _ in 0..3 {
+            assert_eq!(sets.recv().await.unwrap(), first);
+        }
+    }
     fs::remove_file(&manifest).unwrap();
     while !sets.recv().await.unwrap().is_empty() {}
 }

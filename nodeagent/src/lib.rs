@@ -7,6 +7,8 @@
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 pub mod args;
+#[doc(hidden)]
+pub mod check;
 mod cni;
 mod compat;
 pub mod config;

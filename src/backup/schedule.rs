@@ -47,7 +47,7 @@ async fn report_receipts(context: &DutyContext) {
 async fn keep_schedule(mut context: DutyContext) {
     let Some(period) = context.settings.state.backup.period() else { return };
     context.change_report(|report| report.backup_period_seconds = Some(period.as_secs()));
-    if context.is_up.wait_for(|is_up| *is_up).await.is_err() {
+    if context.is_serving.wait_for(|is_serving| *is_serving).await.is_err() {
         return;
     }
     let (mut retry, mut good) = (RETRY.first, None);

@@ -1,7 +1,7 @@
 //! Gives a machine's background tasks their shared context.
 //! The keeper runs these duties on every machine, from before the first component starts.
 //!
-//! A duty that does not apply returns `Ok`. An error stops the machine with that sentence, so a duty reports passing
+//! A duty that does not apply returns `Ok`. An error stops the machine, or an optional duty alone, so a duty reports passing
 //! trouble as a problem and goes on. A duty is dropped at shutdown, at any of its awaits.
 
 use std::sync::Arc;
@@ -22,6 +22,8 @@ pub struct DutyContext {
     pub report: watch::Sender<Report>,
     /// Has the machine's own certificate, for [`crate::cluster::machines::protocol::call`].
     pub service: Client,
+    /// Turns true when the store and the API server of this process serve, and the other parts do or one has failed.
+    pub is_serving: watch::Receiver<bool>,
     /// Turns true when all parts of this process serve.
     pub is_up: watch::Receiver<bool>,
     /// Cancelling it stops the parts and executes this program again, with the same arguments. Containers go on.

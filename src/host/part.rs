@@ -31,6 +31,20 @@ impl Part {
         Part::Store,
     ];
 
+    /// The subject of a sentence about the part.
+    pub fn title(self) -> &'static str {
+        match self {
+            Part::Keeper => "the keeper",
+            Part::Ingress => "the ingress controller",
+            Part::NodeAgent => "the node agent",
+            Part::Scheduler => "the scheduler",
+            Part::Cloud => "the cloud controller manager",
+            Part::Controllers => "the controller manager",
+            Part::Apiserver => "the API server",
+            Part::Store => "the store",
+        }
+    }
+
     pub fn needs(self) -> &'static str {
         match self {
             Part::Store | Part::Apiserver => "a majority of the store's members",

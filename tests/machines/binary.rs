@@ -29,7 +29,9 @@ fn only_an_upgrade_changes_the_binary() -> Result<()> {
 
         m1.configure("apiserver-arg: {audit-policy-file: /no/such}")?;
         says(&m1.balsa_fails("upgrade")?, "audit policy file")?;
+        says(&m1.balsa_fails("check")?, "audit policy file")?;
         m1.configure("")?;
+        says(&m1.balsa("check")?, "this machine would start")?;
         says(&m1.balsa_fails("upgrade --offline")?, "for a stopped machine")?;
         m1.balsa("upgrade")?;
 

@@ -10,6 +10,7 @@ mod binary;
 mod built_ins;
 mod certs;
 mod chaos;
+mod check;
 mod distance;
 mod dual_stack;
 mod external_etcd;

@@ -21,8 +21,7 @@ struct Record {
 }
 
 /// Refuses another root or driver while pods run: the runtime could not start a container in their sandboxes.
-#[expect(clippy::disallowed_methods, reason = "it runs at start-up")]
-pub fn claim(paths: &Paths, driver: Driver, root: &str) -> Result<(), Error> {
+pub fn check(paths: &Paths, driver: Driver, root: &str) -> Result<(), Error> {
     let uids = paths.try_pod_uids().map_err(|source| Error::Read { path: paths.pods(), source })?;
     let old = read(&paths.root_dir)?.tree();
     let new = Tree { driver, root: root.to_owned(), ..old.clone() };
@@ -38,6 +37,15 @@ pub fn claim(paths: &Paths, driver: Driver, root: &str) -> Result<(), Error> {
             )));
         }
     }
+    Ok(())
+}
+
+/// Records the root, if [`check`] allows it.
+#[expect(clippy::disallowed_methods, reason = "it runs at start-up")]
+pub fn claim(paths: &Paths, driver: Driver, root: &str) -> Result<(), Error> {
+    check(paths, driver, root)?;
+    let old = read(&paths.root_dir)?.tree();
+    let new = Tree { driver, root: root.to_owned(), ..old.clone() };
     if old.root == new.root {
         return Ok(());
     }

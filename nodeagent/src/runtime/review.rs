@@ -51,15 +51,14 @@ impl Review {
     }
 }
 
-fn bounded(mut problems: Vec<String>) -> Vec<String> {
+pub(crate) fn bounded(mut problems: Vec<String>) -> Vec<String> {
     let surplus = problems.len().saturating_sub(limits::FILE_PROBLEMS);
     problems.truncate(limits::FILE_PROBLEMS);
     for problem in &mut problems {
         problem.truncate(problem.floor_char_boundary(limits::FILE_PROBLEM_BYTES));
     }
     if surplus > 0 {
-        problems
-            .push(format!("{surplus} more of the runtime's files have mistakes: correct those above first"));
+        problems.push(format!("{surplus} more files have mistakes: correct those above first"));
     }
     problems
 }

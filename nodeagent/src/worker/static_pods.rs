@@ -2,7 +2,7 @@
 //!
 //! The folder is read at start and after every change that inotify tells. A pod's identity is a hash of its manifest, so
 //! an edited manifest is another pod. Each gets a mirror pod on the API server, which only shows it.
-//! A manifest that cannot be read is not taken for a deleted one.
+//! A manifest that cannot be read or decoded is not taken for a deleted one.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, Read};
@@ -21,6 +21,7 @@ use tracing::{debug, warn};
 
 use crate::api_link::ApiLink;
 use crate::pod::facts;
+use crate::runtime::review::Review;
 use crate::{blocking, limits, volume};
 
 type Changes = inotify::EventStream<Vec<u8>>;
@@ -103,10 +104,12 @@ impl Manifests {
             match content(&path).map(|bytes| bytes.map(|bytes| decode(&bytes, &self.node_name))) {
                 Ok(None) => {}
                 Ok(Some(Ok(pod))) => drop(self.pods.insert(path, Arc::new(pod))),
-                Ok(Some(Err(error))) if was_complete => {
-                    warn!(path = %path.display(), error, "static pod manifest not read")
+                Ok(Some(Err(error))) => {
+                    if was_complete {
+                        warn!(path = %path.display(), error, "static pod manifest not read");
+                    }
+                    self.pods.extend(earlier.remove_entry(&path));
                 }
-                Ok(Some(Err(_))) => {}
                 Err(error) => {
                     unreadable(&path, error);
                     self.is_complete = false;
@@ -118,8 +121,51 @@ impl Manifests {
     }
 }
 
+/// Finds the manifests that the agent does not use. Blocks.
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
+pub(crate) fn review(folder: &Path, node_name: &str) -> Review {
+    let mistake = |path: &Path, error: String| {
+        // The parser's further lines quote the file.
+        let cause = error.lines().next().unwrap_or_default();
+        format!("a static pod is not started or updated: correct or remove {}: {cause}", path.display())
+    };
+    let mut review = Review { problems: Vec::new(), folders: vec![folder.to_owned()] };
+    if folder.is_file() {
+        review.problems.push(mistake(folder, "it is not a folder".to_owned()));
+    }
+    let mut files_by_pod = BTreeMap::new();
+    let listed = list(folder).map_err(|error| review.problems.push(mistake(folder, error.to_string())));
+    let mut paths = listed.unwrap_or_default();
+    paths.sort();
+    for path in paths {
+        review.folders.extend(path.read_link().map(|target| folder.join(target).with_file_name("")));
+        let Some(bytes) = content(&path).map_err(|error| error.to_string()).transpose() else { continue };
+        match bytes.and_then(|bytes| decode(&bytes, node_name)) {
+            Ok(pod) => {
+                if let Some(other) = files_by_pod.insert(facts::key(&pod).to_string(), path.clone()) {
+                    let (one, other) = (path.display(), other.display());
+                    let problem = "two static pods have the same name, and only one runs";
+                    review.problems.push(format!("{problem}: remove {other} or {one}"));
+                }
+            }
+            Err(error) => review.problems.push(mistake(&path, error)),
+        }
+    }
+    review
+}
+
+/// The target may be on a disk that is not mounted, so such a link does not count as deleted.
+#[expect(clippy::disallowed_methods, reason = "it runs on a blocking thread")]
+fn refuse_dangling_link(path: &Path) -> io::Result<()> {
+    if path.is_symlink() && !path.try_exists()? {
+        return Err(io::Error::other("the target of this link is missing"));
+    }
+    Ok(())
+}
+
 /// The entries that are not hidden.
 fn list(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    refuse_dangling_link(folder)?;
     let mut paths = volume::entries(folder)?;
     paths.retain(|path| !path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b".")));
     Ok(paths)
@@ -137,7 +183,7 @@ fn content(path: &Path) -> io::Result<Option<Vec<u8>>> {
         io::Result::Ok(Some(bytes))
     };
     match read() {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        Err(error) if error.kind() == ErrorKind::NotFound => refuse_dangling_link(path).map(|()| None),
         read => read,
     }
 }
@@ -165,6 +211,9 @@ fn parse(text: &str, node_name: &str) -> Result<Pod, String> {
         return Err("metadata.name is missing".to_owned());
     }
     let spec = pod.spec.as_mut().ok_or("spec is missing")?;
+    if spec.containers.is_empty() {
+        return Err("spec.containers is missing".to_owned());
+    }
     spec.node_name = Some(node_name.to_owned());
     let everything = Toleration {
         operator: Some("Exists".to_owned()),
@@ -225,6 +274,29 @@ mod tests {
         let text = "{metadata: {name: a}, spec: {containers: [{args: [3600, 1.10, true, yes, 0644]}]}}";
         let args = parse(text, "n").unwrap().spec.unwrap().containers.remove(0).args;
         assert_eq!(args.unwrap(), ["3600", "1.10", "true", "yes", "0644"]);
+    }
+
+    #[test]
+    fn the_review_names_each_manifest_that_is_not_used() {
+        let folder = tempfile::tempdir().unwrap();
+        let good = "{metadata: {name: a}, spec: {containers: [{name: a}]}}";
+        for (name, text) in [
+            ("a.yaml", good),
+            ("a.yaml~", good),
+            (".hidden", "["),
+            ("b.yaml", "{metadata: {name: b}, spec: {container: [{name: b}]}}"),
+            ("c.yaml", "password: hunter2\nspec: [\n"),
+        ] {
+            std::fs::write(folder.path().join(name), text).unwrap();
+        }
+        std::os::unix::fs::symlink("/unmounted/d.yaml", folder.path().join("d.yaml")).unwrap();
+        let Review { problems, folders } = review(folder.path(), "n");
+        let wanted = ["a.yaml or", "b.yaml: spec.containers is missing", "c.yaml: ", "d.yaml: the target of"];
+        assert_eq!(problems.len(), wanted.len(), "{problems:#?}");
+        for (problem, wanted) in problems.iter().zip(wanted) {
+            assert!(problem.contains(wanted) && !problem.contains("hunter2"), "{problem}");
+        }
+        assert_eq!(folders, [folder.path(), Path::new("/unmounted")]);
     }
 
     #[test]

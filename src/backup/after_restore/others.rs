@@ -34,7 +34,9 @@ pub async fn clear_records(layout: &Layout, records: &Records) -> Result<()> {
 /// The duty that prints the line for each other machine, once.
 pub async fn print_lines(mut context: DutyContext) -> Result<()> {
     let layout = &context.settings.layout;
-    if context.settings.state.restore.is_none() || context.is_up.wait_for(|is_up| *is_up).await.is_err() {
+    if context.settings.state.restore.is_none()
+        || context.is_serving.wait_for(|is_serving| *is_serving).await.is_err()
+    {
         return Ok(());
     }
     let state =

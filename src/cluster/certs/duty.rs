@@ -41,11 +41,12 @@ struct Duty {
 
 pub async fn run(context: DutyContext) -> Result<()> {
     let (mut view, mut is_up) = (context.view.clone(), context.is_up.clone());
+    let mut is_serving = context.is_serving.clone();
     let state = &context.settings.state;
     let longest_retry = state.cluster.certificate_lifetime / 3 / RETRIES;
     let loaded = inventory::authorities(&context.settings.layout, state.identity.role)?;
     let mut duty = Duty { context, loaded, done: None };
-    if let Some(sentence) = duty.lockout() {
+    if let Some(sentence) = lockout(duty.layout()) {
         // The cluster's clock decides, and this machine's may be wrong.
         ensure!(duty.renew().await.is_ok(), sentence);
     }
@@ -66,6 +67,7 @@ pub async fn run(context: DutyContext) -> Result<()> {
         tokio::select! {
             () = tokio::time::sleep(pause.clamp(SHORTEST_PAUSE, LONGEST_PAUSE)) => {}
             Ok(()) = view.changed() => {}
+            Ok(()) = is_serving.changed() => {}
             Ok(()) = is_up.changed() => {}
         }
     }
@@ -140,7 +142,10 @@ impl Duty {
         let Some(Order { expires, task }) = self.context.view.borrow().orders.certificates.clone() else {
             return Ok(());
         };
-        if self.done == Some(expires) || expires < Timestamp::now() || !*self.context.is_up.borrow() {
+        // New CAs may be the reason why a part fails, so their replacement must stop at this machine.
+        let is_ready =
+            if matches!(task, Task::Adopt { .. }) { &self.context.is_up } else { &self.context.is_serving };
+        if self.done == Some(expires) || expires < Timestamp::now() || !*is_ready.borrow() {
             return Ok(());
         }
         match task {
@@ -168,27 +173,11 @@ impl Duty {
     }
 
     fn complain(&self, error: &anyhow::Error) {
-        let problem = self.lockout().unwrap_or_else(|| format!("{error:#}"));
+        let problem = lockout(self.layout()).unwrap_or_else(|| format!("{error:#}"));
         if self.context.report.borrow().problems.get(PROBLEM) != Some(&problem) {
             tracing::warn!("{problem}");
         }
         self.context.set_problem(PROBLEM, Some(problem));
-    }
-
-    /// Says what to do if the certificates have ended and the machine cannot sign its own.
-    fn lockout(&self) -> Option<String> {
-        let end = self.inventory().ok()?.first_end().filter(|end| *end < Timestamp::now())?;
-        let without_api = match self.role() {
-            Role::ControlPlane | Role::ExternalControlPlane => return None,
-            Role::Store | Role::Witness => {
-                "; if the API is down for lack of this member, use balsa certs request, sign and install"
-            }
-            Role::Worker => "",
-        };
-        let command = self.role().token_command();
-        Some(format!(
-            "the certificates of this machine ended at {end}: join again with the line that {command} prints, which keeps its data{without_api}"
-        ))
     }
 
     fn ca_problem(&self) -> Result<Option<String>> {
@@ -226,6 +215,23 @@ impl Duty {
     fn role(&self) -> Role {
         self.context.settings.state.identity.role
     }
+}
+
+/// Says what to do if the certificates have ended and the machine cannot sign its own.
+pub fn lockout(layout: &Layout) -> Option<String> {
+    let state = State::load(layout).ok()?;
+    let end = Inventory::read(layout, &state).ok()?.first_end().filter(|end| *end < Timestamp::now())?;
+    let without_api = match state.identity.role {
+        Role::ControlPlane | Role::ExternalControlPlane => return None,
+        Role::Store | Role::Witness => {
+            "; if the API is down for lack of this member, use balsa certs request, sign and install"
+        }
+        Role::Worker => "",
+    };
+    let command = state.identity.role.token_command();
+    Some(format!(
+        "the certificates of this machine ended at {end}: join again with the line that {command} prints, which keeps its data{without_api}"
+    ))
 }
 
 /// Signs every leaf of a control plane anew, due or not, so that all of them end together.

@@ -38,7 +38,7 @@ pub async fn renew(layout: &Layout, service: &Client) -> Result<()> {
     write_kubeconfigs(layout)
 }
 
-/// Issues what is missing or due on a control plane. Only the sole machine of a cluster makes CAs.
+/// Issues what is missing or due on a control plane. Only the sole machine of a cluster makes CAs, and the cluster's only at its first start.
 pub fn sign_own(layout: &Layout) -> Result<()> {
     let _lock = lock_leaves(layout)?;
     let state = State::load(layout)?;
@@ -46,6 +46,14 @@ pub fn sign_own(layout: &Layout) -> Result<()> {
         ensure!(
             state.is_sole() || presence::exists(&path)?,
             "{} is missing, and a new one would not be the cluster's: copy it from another control plane",
+            path.display()
+        );
+    }
+    // With new ones, workers, kubeconfigs and tokens would stop working. The folder may only be unmounted.
+    for path in [layout.certificate(Ca::Cluster.stem()), layout.key("sa")] {
+        ensure!(
+            state.view.apiservers.is_empty() || presence::exists(&path)?,
+            "{} is missing, and a new one would not be the cluster's: bring it back, or run balsa restore",
             path.display()
         );
     }

@@ -25,7 +25,26 @@ pub fn hand_over(data_dir: PathBuf, line: &[OsString]) -> Result<()> {
     // A trial run ends in --help, and is meant for the program that was called.
     let runs_as_called = line.get(1).is_some_and(|verb| verb == "upgrade" || verb == "support-bundle")
         || line.last().is_some_and(|word| word == "--help");
-    if runs_as_called { Ok(()) } else { execute(&Layout { data_dir }, None) }
+    let layout = Layout { data_dir };
+    if runs_as_called {
+        return Ok(());
+    }
+    if line.get(1).is_some_and(|verb| verb == "check") && lacks_check(&layout) {
+        eprintln!(
+            "this machine's binary has no balsa check, so the result is for this one, which balsa upgrade would select"
+        );
+        return Ok(());
+    }
+    execute(&layout, None)
+}
+
+/// Whether the machine's program is a release without `balsa check`.
+fn lacks_check(layout: &Layout) -> bool {
+    let Ok(Some(selected)) = command(&Programs::of(layout), None) else { return false };
+    Command::new(selected.get_program())
+        .args(["check", "--help"])
+        .output()
+        .is_ok_and(|output| !output.status.success())
 }
 
 /// Does what is left for a start, once its flags are known. Returns only if this program is the right one.
@@ -50,6 +69,13 @@ fn execute(layout: &Layout, start: Option<&crate::cluster::settings::Args>) -> R
     let programs = Programs::of(layout);
     let executed = command(&programs, start).and_then(|command| {
         let Some(mut command) = command else { return Ok(()) };
+        // Usually it is a copy of this program. The length tells that well enough for a notice.
+        let length = |path: &Path| path.metadata().map(|found| found.len()).ok();
+        if length(command.get_program().as_ref()) != length(Path::new(OWN_PROGRAM))
+            && let Some(current) = programs.selection()?.program()
+        {
+            eprintln!("using this machine's binary {current:.8}; only balsa upgrade changes it");
+        }
         Err(command.exec()).with_context(|| format!("execute {}", command.get_program().display()))
     });
     executed.with_context(|| {
@@ -94,10 +120,5 @@ fn command(programs: &Programs, start: Option<&crate::cluster::settings::Args>) 
         }
         (None, _) => command.args(std::env::args_os().skip(1)),
     };
-    // Usually it is a copy of this program. The length tells that well enough for a notice.
-    let length = |path: &Path| path.metadata().map(|found| found.len()).ok();
-    if length(&path) != length(Path::new(OWN_PROGRAM)) {
-        eprintln!("using this machine's binary {current:.8}; only balsa upgrade changes it");
-    }
     Ok(Some(command))
 }

@@ -97,8 +97,8 @@ impl Programs {
         crate::host::retry::retry(timeout.max(super::GRACE), async || self.lock()).await
     }
 
-    /// Holds a copy of the certificates during a trial run.
-    pub fn trial_dir(&self) -> PathBuf {
+    /// An earlier release keeps a copy of the certificates here during a trial run.
+    fn trial_dir(&self) -> PathBuf {
         self.dir.join("trial")
     }
 

@@ -97,37 +97,19 @@ pub fn words(settings: &Settings, part: Part) -> Vec<String> {
 }
 
 /// Finds a wrong `--PART-arg` before anything is changed.
-pub fn check(settings: &Settings) -> Result<()> {
-    for part in Part::ALL
-        .into_iter()
-        .filter(|part| !settings.args.flags_for(*part).is_empty() && settings.runs(*part))
-    {
-        let line = Line::of(settings, part);
-        match part {
-            Part::Store => drop(store_flags(line)?),
-            Part::Apiserver => drop(line.parse::<balsa_apiserver::Args>()?),
-            Part::Controllers => drop(line.parse::<ControllersArgs>()?),
-            Part::Cloud => drop(line.parse::<CloudArgs>()?),
-            Part::Scheduler => drop(line.parse::<SchedulerArgs>()?),
-            Part::Ingress => drop(line.parse::<balsa_ingress::Args>()?),
-            Part::NodeAgent => drop(line.parse::<balsa_nodeagent::Args>()?),
-            Part::Keeper => {}
-        }
+pub fn check(settings: &Settings, part: Part) -> Result<()> {
+    if settings.args.flags_for(part).is_empty() || !settings.runs(part) {
+        return Ok(());
     }
-    Ok(())
-}
-
-/// Also reads the files that the flags name, so the machine's certificates must exist.
-pub fn check_fully(settings: &Settings, part: Part) -> Result<()> {
+    let line = Line::of(settings, part);
     match part {
-        _ if !settings.has(part) => Ok(()),
-        Part::Store => store(settings).map(drop),
-        Part::Apiserver => apiserver(settings).map(drop),
-        Part::Controllers => controllers(settings).map(drop),
-        Part::Cloud => cloud_controllers(settings).map(drop),
-        Part::Scheduler => scheduler(settings).map(drop),
-        Part::Ingress => ingress(settings).map(drop),
-        Part::NodeAgent => nodeagent(settings).map(drop),
+        Part::Store => store_flags(line).map(drop),
+        Part::Apiserver => line.parse::<balsa_apiserver::Args>().map(drop),
+        Part::Controllers => line.parse::<ControllersArgs>().map(drop),
+        Part::Cloud => line.parse::<CloudArgs>().map(drop),
+        Part::Scheduler => line.parse::<SchedulerArgs>().map(drop),
+        Part::Ingress => line.parse::<balsa_ingress::Args>().map(drop),
+        Part::NodeAgent => line.parse::<balsa_nodeagent::Args>().map(drop),
         Part::Keeper => Ok(()),
     }
 }

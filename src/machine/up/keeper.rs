@@ -8,19 +8,22 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use super::optional::{self, Failures};
 use crate::cluster::duty::DutyContext;
 use crate::cluster::machines::{Report, View, protocol};
 use crate::cluster::settings::Settings;
 
 pub struct Keeper {
     pub settings: Arc<Settings>,
+    pub is_serving: watch::Receiver<bool>,
     pub is_up: watch::Receiver<bool>,
+    pub failures: watch::Receiver<Failures>,
     pub restart: CancellationToken,
 }
 
 impl Keeper {
     pub async fn run(self, shutdown: CancellationToken) -> Result<()> {
-        let Self { settings, is_up, restart } = self;
+        let Self { settings, is_serving, is_up, failures, restart } = self;
         let (publisher, view) = watch::channel(settings.state.view.clone());
         let report = watch::Sender::new(Report {
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -28,8 +31,9 @@ impl Keeper {
             ..Report::default()
         });
         let service = protocol::client(&settings.layout)?;
-        let context = DutyContext { settings, view, report, service, is_up, restart };
+        let context = DutyContext { settings, view, report, service, is_serving, is_up, restart };
         let mut duties = spawn_all(&context, publisher);
+        duties.spawn_boxed(optional::duty(context.clone(), failures));
         while let Some(Some(ended)) = shutdown.run_until_cancelled(duties.join_next()).await {
             ended.context("a duty panicked")??;
         }
@@ -40,17 +44,33 @@ impl Keeper {
 
 fn spawn_all(context: &DutyContext, view: watch::Sender<View>) -> JoinSet<Result<()>> {
     let mut duties = JoinSet::new();
-    duties.spawn_boxed(super::chaos::executor_duty(context.clone()));
-    duties.spawn_boxed(super::chaos::controller_duty(context.clone()));
+    duties.spawn_boxed(optional_duty("injects chaos faults", context.clone(), super::chaos::executor_duty));
+    duties.spawn_boxed(optional_duty(
+        "runs chaos experiments",
+        context.clone(),
+        super::chaos::controller_duty,
+    ));
     duties.spawn_boxed(crate::cluster::upgrade::duty::run(context.clone()));
-    duties.spawn_boxed(super::role_label::duty(context.clone()));
+    duties.spawn_boxed(optional_duty("labels the Node", context.clone(), super::role_label::duty));
     duties.spawn_boxed(crate::cluster::status::local_report::duty(context.clone()));
-    duties.spawn_boxed(crate::cluster::manifests::run(context.clone()));
+    duties.spawn_boxed(optional_duty(
+        "applies the manifests",
+        context.clone(),
+        crate::cluster::manifests::run,
+    ));
     duties.spawn_boxed(crate::machine::vip::run(context.clone()));
-    duties.spawn_boxed(crate::cluster::addons::foreign_cni::duty(context.clone()));
-    duties.spawn_boxed(super::preflight::firewall::duty(context.clone()));
-    duties.spawn_boxed(super::runtime_files::duty(context.clone()));
-    duties.spawn_boxed(crate::backup::schedule::run(context.clone()));
+    duties.spawn_boxed(optional_duty(
+        "looks for other pod networks",
+        context.clone(),
+        crate::cluster::addons::foreign_cni::duty,
+    ));
+    duties.spawn_boxed(optional_duty(
+        "checks the firewall",
+        context.clone(),
+        super::preflight::firewall::duty,
+    ));
+    duties.spawn_boxed(optional_duty("checks the node's files", context.clone(), super::node_files::duty));
+    duties.spawn_boxed(optional_duty("takes backups", context.clone(), crate::backup::schedule::run));
     duties.spawn_boxed(crate::backup::after_restore::fence::run(context.clone()));
     duties.spawn_boxed(crate::backup::after_restore::endpoint::run(context.clone()));
     duties.spawn_boxed(crate::backup::after_restore::spare::run(context.clone()));
@@ -59,4 +79,18 @@ fn spawn_all(context: &DutyContext, view: watch::Sender<View>) -> JoinSet<Result
     duties.spawn_boxed(crate::cluster::certs::duty::run(context.clone()));
     duties.spawn_boxed(crate::machine::sync::run(context.clone(), view));
     duties
+}
+
+/// Runs a duty without which the machine goes on. `job` completes "the task that".
+async fn optional_duty<F: Future<Output = Result<()>>>(
+    job: &'static str,
+    context: DutyContext,
+    duty: fn(DutyContext) -> F,
+) -> Result<()> {
+    if let Err(error) = duty(context.clone()).await {
+        let problem = format!("the task that {job} has stopped: {error:#}; correct that, and restart Balsa");
+        tracing::error!("{problem}");
+        context.set_problem(job, Some(problem));
+    }
+    Ok(())
 }

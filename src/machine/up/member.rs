@@ -113,13 +113,17 @@ fn has_data(layout: &Layout) -> Result<bool> {
         || balsa_store::data_dir::has_log(&layout.member_dir())?)
 }
 
-/// Adds a new member as a learner and writes its ids. A member that found its ids through `--initial-cluster` would
-/// fail when another machine joins at the same time.
-async fn enter(settings: &Settings) -> Result<()> {
-    let Settings { layout, state, args } = settings;
+/// Fails if the member cannot start, and no other machine can help it. It changes nothing.
+pub fn check(settings: &Settings) -> Result<()> {
+    needs_others(settings)?;
+    quarantine_error(settings).filter(|_| settings.state.is_sole()).map_or(Ok(()), Err)
+}
+
+/// Whether the member must first be added to the store, or repaired.
+fn needs_others(Settings { layout, state, args }: &Settings) -> Result<bool> {
     let is_founding = !state.is_open && state.view.store_endpoints.is_empty();
     if is_founding || has_data(layout)? || args.overrides(Part::Store, "initial-cluster") {
-        return Ok(());
+        return Ok(false);
     }
     // On an empty store the node would end all of its containers.
     ensure!(
@@ -127,6 +131,16 @@ async fn enter(settings: &Settings) -> Result<()> {
         "the cluster's data is missing in {}: bring it back with balsa restore, or start anew after balsa down --wipe",
         layout.store_dir().display()
     );
+    Ok(true)
+}
+
+/// Adds a new member as a learner and writes its ids. A member that found its ids through `--initial-cluster` would
+/// fail when another machine joins at the same time.
+async fn enter(settings: &Settings) -> Result<()> {
+    let Settings { layout, state, .. } = settings;
+    if !needs_others(settings)? {
+        return Ok(());
+    }
     let lost = || {
         let (folder, name) = (layout.store_dir(), &state.identity.name);
         anyhow!(

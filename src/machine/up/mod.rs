@@ -10,8 +10,10 @@
 
 mod await_address;
 mod chaos;
+pub mod check;
 mod cluster_dns;
 pub mod config;
+mod dry_start;
 pub mod flags;
 mod foreign_store;
 mod ingress;
@@ -19,17 +21,19 @@ mod keeper;
 mod local_storage;
 mod member;
 mod metrics_api;
+mod node_files;
 pub mod node_process;
+mod optional;
 pub mod parts;
 pub mod preflight;
 mod role_label;
-mod runtime_files;
 #[cfg(test)]
 mod settings_test;
 mod shared_config;
 mod start;
 pub mod trial;
 
+use std::collections::BTreeSet;
 use std::os::unix::process::CommandExt;
 use std::sync::Arc;
 use std::time::Instant;
@@ -56,7 +60,7 @@ pub async fn run(args: Args, shutdown: CancellationToken) -> Result<()> {
         return Ok(());
     };
     let settings = resolved?;
-    let _lock = check_and_lock(&settings).await?;
+    let (_lock, unfit) = check_and_lock(&settings).await?;
     let Some(prepared) = shutdown.run_until_cancelled(prepare(settings)).await else { return Ok(()) };
     let mut settings = prepared?;
     introduce(&settings);
@@ -65,8 +69,9 @@ pub async fn run(args: Args, shutdown: CancellationToken) -> Result<()> {
         ensure_certificates(&settings).await?;
     }
     if settings.args.no_start {
-        let mut with_flags = Part::ALL.into_iter().filter(|part| !settings.args.flags_for(*part).is_empty());
-        with_flags.try_for_each(|part| flags::check_fully(&settings, part))?;
+        for part in Part::ALL.into_iter().filter(|part| !settings.args.flags_for(*part).is_empty()) {
+            dry_start::run(&settings, part).await?;
+        }
         crate::host::step::reached("prepared");
         config::saved::write(&settings.layout, &Vec::from_iter(std::env::args_os()))?;
         println!("the machine is prepared; start it with balsa up");
@@ -75,7 +80,7 @@ pub async fn run(args: Args, shutdown: CancellationToken) -> Result<()> {
     if shutdown.is_cancelled() || !Part::ALL.into_iter().any(|part| settings.runs(part)) {
         return Ok(());
     }
-    if start::run(Arc::new(settings), started, shutdown).await? { restart() } else { Ok(()) }
+    if start::run(Arc::new(settings), unfit, started, shutdown).await? { restart() } else { Ok(()) }
 }
 
 /// Returns only with an error. The process keeps its first word, by which the `balsa down` of 0.1 recognises it.
@@ -90,14 +95,15 @@ fn restart() -> Result<()> {
 }
 
 /// A refused start creates no lock file. But one that exists is taken first, or a second start would blame the ports.
-async fn check_and_lock(settings: &Settings) -> Result<DataDirLock> {
+/// Also returns the optional parts that cannot start yet.
+async fn check_and_lock(settings: &Settings) -> Result<(DataDirLock, BTreeSet<Part>)> {
     let acquire = || DataDirLock::acquire(&settings.layout, &settings.args.only);
     let lock = settings.layout.lock_file().exists().then(acquire).transpose()?;
     if lock.is_some() && settings.runs(Part::NodeAgent) {
         node_process::wait_for_predecessor(&settings.layout).await;
     }
-    preflight::check(settings)?;
-    lock.map_or_else(acquire, Ok)
+    let unfit = preflight::check_start(settings)?;
+    Ok((lock.map_or_else(acquire, Ok)?, unfit))
 }
 
 fn print_flags(settings: &Settings, part: Part) -> Result<()> {
@@ -122,19 +128,28 @@ fn save(settings: Settings) -> Result<Settings> {
     let _lock = FilesLock::acquire(&settings.layout)?;
     let settings = Settings::resolve(settings.args)?;
     note_process(&settings).context("note what runs for balsa down")?;
-    settings.state.save(&settings.layout)?;
-    write_public(&settings.layout.node_name_file(), &format!("{}\n", settings.state.identity.name))?;
-    settings.args.shared.prepare_start(&settings.layout)?;
-    let manifests = settings.layout.manifests_dir();
-    std::fs::create_dir_all(&manifests).with_context(|| format!("create {}", manifests.display()))?;
+    write_state(&settings)?;
+    // The node agent reports a folder that it cannot use.
+    std::fs::create_dir_all(settings.layout.manifests_dir()).ok();
     Ok(settings)
 }
 
-async fn ensure_certificates(Settings { layout, state, .. }: &Settings) -> Result<()> {
+fn write_state(Settings { layout, state, args }: &Settings) -> Result<()> {
+    state.save(layout)?;
+    write_public(&layout.node_name_file(), &format!("{}\n", state.identity.name))?;
+    args.shared.prepare_start(layout)
+}
+
+fn write_certificates(Settings { layout, state, .. }: &Settings) -> Result<()> {
     if state.identity.role.is_control_plane() {
         certificates::sign_own(layout)?;
     }
-    certificates::write_kubeconfigs(layout)?;
+    certificates::write_kubeconfigs(layout)
+}
+
+async fn ensure_certificates(settings: &Settings) -> Result<()> {
+    let Settings { layout, state, .. } = settings;
+    write_certificates(settings)?;
     if certificates::fit_address(layout, state) {
         return Ok(());
     }

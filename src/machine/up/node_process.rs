@@ -2,7 +2,7 @@
 //!
 //! The child is `balsa nodeagent` with the flags that `--print-flags` shows, and [`Supervision`]. It reports over a datagram socket
 //! that is its standard input. The kernel kills it when this process dies.
-//! An error before the agent was first ready is a mistake in the setup, and ends `balsa up`. After any other end it is started again.
+//! `optional` starts it again after any end.
 //! Decision and figures: `docs/adr/0043-the-node-agent-is-a-process.md`.
 
 mod child;
@@ -11,13 +11,11 @@ use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixDatagram;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitStatus};
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use tokio::sync::oneshot;
-use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 pub use self::child::Supervision;
@@ -34,36 +32,14 @@ const READY: &str = "ready";
 /// A longer error message is cut off.
 const REPORT_BYTES: usize = 16 * 1024;
 
-const FIRST_RESTART_DELAY: Duration = Duration::from_secs(1);
-/// Below the 50 s after which a silent node becomes NotReady. An agent that ran for this long starts again at the first delay.
-const LONGEST_RESTART_DELAY: Duration = Duration::from_secs(30);
 /// A killed process needs time to give back its memory before its ports close.
 const PREDECESSOR_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Keeps the agent running until `stop`. `ready` fires when it is ready for the first time.
-pub async fn supervise(
-    settings: Arc<Settings>,
-    ready: oneshot::Sender<()>,
-    stop: CancellationToken,
-) -> Result<()> {
-    let (mut ready, mut delay) = (Some(ready), FIRST_RESTART_DELAY);
-    loop {
-        let began = Instant::now();
-        let cause = match run_once(&settings, &mut ready, &stop).await {
-            _ if stop.is_cancelled() => return Ok(()),
-            Ok(status) => status.to_string(),
-            Err(error) if ready.is_some() => return Err(error),
-            Err(error) => format!("{error:#}"),
-        };
-        if began.elapsed() > LONGEST_RESTART_DELAY {
-            delay = FIRST_RESTART_DELAY;
-        }
-        tracing::warn!(cause, "the node agent has stopped; it starts again in {} s", delay.as_secs());
-        if stop.run_until_cancelled(tokio::time::sleep(delay)).await.is_none() {
-            return Ok(());
-        }
-        delay = LONGEST_RESTART_DELAY.min(2 * delay);
-    }
+/// Runs the agent once. An error is the one that the child reported, or else says how it ended.
+pub async fn run(settings: &Settings, ready: oneshot::Sender<()>, stop: CancellationToken) -> Result<()> {
+    let status = run_child(settings, ready, &stop).await?;
+    ensure!(stop.is_cancelled(), "{status}");
+    Ok(())
 }
 
 /// After a `kill -9` of `balsa up`, its node agent holds its ports for a moment longer.
@@ -78,12 +54,12 @@ pub async fn wait_for_predecessor(layout: &Layout) {
     }
 }
 
-/// Returns the error that the child reported, or else how it ended.
-async fn run_once(
+async fn run_child(
     settings: &Settings,
-    ready: &mut Option<oneshot::Sender<()>>,
+    ready: oneshot::Sender<()>,
     stop: &CancellationToken,
 ) -> Result<ExitStatus> {
+    let mut ready = Some(ready);
     let (ours, theirs) = UnixDatagram::pair().context("make a socket for the node agent's reports")?;
     ours.set_nonblocking(true)?;
     let reports = tokio::net::UnixDatagram::from_std(ours)?;

@@ -94,14 +94,16 @@ impl Parts {
         Ok(())
     }
 
-    /// Like [`Self::wait`], but prints nothing.
+    /// Like [`Self::wait`], but prints nothing. Both can be cancelled and called again.
     pub async fn until_ready(&mut self, part: Part) -> Result<()> {
-        let Some(ready) = self.starting.remove(&part) else { return Ok(()) };
+        let Some(ready) = self.starting.get_mut(&part) else { return Ok(()) };
         tokio::select! {
             biased;
-            error = self.first_failure() => Err(error),
-            Ok(()) = ready => Ok(()),
+            error = self.ended.recv() => return Err(error.expect("`self` holds a sender")),
+            Ok(()) = ready => {}
         }
+        self.starting.remove(&part);
+        Ok(())
     }
 
     pub async fn first_failure(&mut self) -> anyhow::Error {

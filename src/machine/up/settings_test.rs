@@ -15,7 +15,7 @@ fn resolve(folder: &Path, line: &str) -> Result<Settings> {
     let matches = Args::augment_args(clap::Command::new("up").args_override_self(true))
         .try_get_matches_from(line.split_whitespace())?;
     let settings = Settings::resolve(Args::from_arg_matches(&matches)?)?;
-    flags::check(&settings)?;
+    Part::ALL.into_iter().try_for_each(|part| flags::check(&settings, part))?;
     Ok(settings)
 }
 

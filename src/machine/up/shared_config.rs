@@ -3,22 +3,25 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use balsa_base::backoff::Backoff;
 use balsa_base::blocking::in_place;
 
-use super::flags;
+use super::{flags, trial};
 use crate::cluster::duty::DutyContext;
 use crate::cluster::machines::shared_config::{Action, Applied, ROUTE, Request, SharedConfig};
 use crate::cluster::machines::{State, certificates, protocol};
 use crate::cluster::settings::Settings;
 use crate::host::part::Part;
 
-const RETRY_PAUSE: Duration = Duration::from_secs(2);
+/// An attempt may run `balsa check`, so the pause grows.
+const RETRY: Backoff = Backoff { first: Duration::from_secs(2), longest: Duration::from_secs(15) };
 /// The operator may edit an encryption configuration while the API server runs.
 const LOOK_INTERVAL: Duration = Duration::from_secs(60);
 
 pub async fn run(context: DutyContext) -> Result<()> {
     let (mut view, mut is_up) = (context.view.clone(), context.is_up.clone());
     let mut running = context.settings.args.shared.version;
+    let mut retry = Duration::ZERO;
     loop {
         let ordered = view.borrow_and_update().orders.config;
         let mut problem = None;
@@ -28,7 +31,8 @@ pub async fn run(context: DutyContext) -> Result<()> {
                 Err(error) => problem = Some(format!("{error:#}")),
             }
         }
-        let pause = if problem.is_some() { RETRY_PAUSE } else { LOOK_INTERVAL };
+        retry = if problem.is_some() { RETRY.after(retry) } else { Duration::ZERO };
+        let pause = if problem.is_some() { retry } else { LOOK_INTERVAL };
         context.set_problem(ROUTE, problem);
         let version = is_up.borrow_and_update().then_some(running);
         let applied = Applied { version, terms: context.settings.terms() };
@@ -41,11 +45,9 @@ pub async fn run(context: DutyContext) -> Result<()> {
     }
 }
 
-/// Fails if a component of a control plane would refuse its flags, or the files that they name.
+/// Fails if a part of this machine would not start with the cluster's settings in `settings`. Blocks.
 pub fn check(settings: &Settings) -> Result<()> {
-    flags::apiserver(settings)?;
-    flags::controllers(settings)?;
-    flags::scheduler(settings).map(drop)
+    tokio::runtime::Handle::current().block_on(trial::try_settings(&settings.args.shared))
 }
 
 /// Returns the version that runs now. Does not return if the process restarts.
@@ -67,6 +69,7 @@ async fn adopt(context: &DutyContext, ordered: u64) -> Result<u64> {
             next.args.only.is_empty(),
             "the cluster's settings have changed: restart all processes of balsa up --only"
         );
+        trial::try_settings(shared).await.context("it does not restart with the cluster's new settings")?;
         println!("restarting the components with the cluster's new settings; containers keep running");
         context.restart.cancel();
         return std::future::pending().await;

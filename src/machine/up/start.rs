@@ -1,37 +1,75 @@
 //! Starts the parts of this process as their dependencies become ready, and runs them until the process must end.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
 
 use anyhow::Result;
+use balsa_base::blocking::in_place;
 use balsa_client::Client;
 use balsa_controllers::manager::run_controllers;
 use balsa_scheduler::run_scheduler;
+use futures::FutureExt;
 use tokio::sync::{oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::keeper::Keeper;
+use super::optional::{self, Failures};
 use super::parts::Parts;
-use super::{cluster_dns, flags, ingress, local_storage, member, node_process};
+use super::{cluster_dns, flags, ingress, local_storage, member, node_process, preflight};
 use crate::cluster::machines::{ClusterSettings, State};
 use crate::cluster::service::Service;
 use crate::cluster::settings::{KUBELET_PORT, Settings};
 use crate::host::part::Part;
 use crate::host::retry::until_done;
 
+/// Starts the parts that use the API server.
+struct Clients {
+    settings: Arc<Settings>,
+    /// The optional parts for which the preflight has found an error.
+    unfit: BTreeSet<Part>,
+    failures: watch::Sender<Failures>,
+}
+
 /// Returns when all parts have stopped, and says whether a duty wants a restart.
-pub async fn run(settings: Arc<Settings>, started: Instant, shutdown: CancellationToken) -> Result<bool> {
+pub async fn run(
+    settings: Arc<Settings>,
+    unfit: BTreeSet<Part>,
+    started: Instant,
+    shutdown: CancellationToken,
+) -> Result<bool> {
     let mut parts = Parts::new(started)?;
+    let clients = Clients { settings: settings.clone(), unfit, failures: watch::Sender::default() };
+    let (serving, is_serving) = watch::channel(false);
     let (up, is_up) = watch::channel(false);
     let restart = CancellationToken::new();
     if settings.runs(Part::Keeper) {
-        let keeper = Keeper { settings: settings.clone(), is_up, restart: restart.clone() };
+        let failures = clients.failures.subscribe();
+        let keeper =
+            Keeper { settings: settings.clone(), is_serving, is_up, failures, restart: restart.clone() };
         parts.start(Part::Keeper, |_, token| keeper.run(token));
     }
     let serve = async {
-        start(&settings, &mut parts).await?;
+        start(&clients, &mut parts).await?;
+        let mut failures = clients.failures.subscribe();
+        // A part may wait for the failed one, as a new node does for its pod range.
+        let has_failed = async { drop(failures.wait_for(|failures| !failures.is_empty()).await) };
+        let is_complete = tokio::select! {
+            outcome = wait_for_clients(&settings, &mut parts) => outcome.map(|()| true)?,
+            () = has_failed => false,
+        };
         crate::machine::vip::until_it_answers(&settings).await;
         announce(&settings, started);
+        for (part, cause) in clients.failures.borrow().iter() {
+            println!("but {} does not run, and is tried again: {cause}", part.title());
+        }
+        serving.send_replace(true);
+        if !is_complete {
+            for part in Part::ALL.into_iter().filter(|part| optional::is_optional(&settings, *part)) {
+                parts.until_ready(part).await?;
+            }
+            println!("all components run now");
+        }
         up.send_replace(true);
         Err(parts.first_failure().await)
     };
@@ -50,24 +88,11 @@ pub async fn run(settings: Arc<Settings>, started: Instant, shutdown: Cancellati
     Ok(outcome? && !shutdown.is_cancelled())
 }
 
-async fn start(settings: &Arc<Settings>, parts: &mut Parts) -> Result<()> {
-    let place = &settings.state.place;
+/// Returns when the store and the API server serve, and the other parts are starting.
+async fn start(clients: &Clients, parts: &mut Parts) -> Result<()> {
+    let settings = &clients.settings;
     // The container runtime takes as long as the store and the apiserver together, so the node starts first.
-    if settings.runs(Part::NodeAgent) {
-        let config = flags::nodeagent(settings)?;
-        crate::host::presence::if_found(tokio::fs::remove_file(settings.layout.node_down_file()).await)?;
-        crate::cluster::addons::usual_paths::create(settings);
-        if settings.runs(Part::Store) || settings.runs(Part::Apiserver) {
-            parts.start(Part::NodeAgent, |ready, token| {
-                node_process::supervise(settings.clone(), ready, token)
-            });
-        } else {
-            if settings.state.cluster.exposes_metrics {
-                balsa_base::task::spawn(balsa_network::metrics_port::serve(place.address));
-            }
-            parts.start(Part::NodeAgent, |ready, token| balsa_nodeagent::run::run_node(config, ready, token));
-        }
-    }
+    clients.start(Part::NodeAgent, parts);
     if settings.runs(Part::Store) {
         parts.start(Part::Store, |ready, token| member::run(Settings::clone(settings), ready, token));
     }
@@ -75,33 +100,76 @@ async fn start(settings: &Arc<Settings>, parts: &mut Parts) -> Result<()> {
     if settings.runs(Part::Apiserver) {
         parts.start(Part::Apiserver, |ready, token| run_apiserver(settings.clone(), ready, token));
     }
-    parts.wait(Part::Apiserver, &place.on_loopback().apiserver_url()).await?;
-    start_controllers(settings, parts)?;
+    parts.wait(Part::Apiserver, &settings.state.place.on_loopback().apiserver_url()).await?;
+    for part in [Part::Controllers, Part::Scheduler, Part::Ingress, Part::Cloud] {
+        clients.start(part, parts);
+    }
+    Ok(())
+}
+
+async fn wait_for_clients(settings: &Settings, parts: &mut Parts) -> Result<()> {
     for part in [Part::Cloud, Part::Controllers, Part::Scheduler, Part::Ingress] {
         parts.wait(part, "").await?;
     }
     // The node agent is ready when its Node is.
-    parts.wait(Part::NodeAgent, &place.url(KUBELET_PORT)).await
+    parts.wait(Part::NodeAgent, &settings.state.place.url(KUBELET_PORT)).await
 }
 
-fn start_controllers(settings: &Settings, parts: &mut Parts) -> Result<()> {
-    if settings.runs(Part::Controllers) {
-        let config = flags::controllers(settings)?;
-        parts.start(Part::Controllers, |ready, token| run_controllers(config, ready, token));
+impl Clients {
+    fn start(&self, part: Part, parts: &mut Parts) {
+        if !self.settings.runs(part) {
+            return;
+        }
+        let settings = self.settings.clone();
+        let is_unfit = self.unfit.contains(&part);
+        let attempt = move |ready, stop| {
+            let settings = settings.clone();
+            let run = async move {
+                if is_unfit {
+                    in_place(|| preflight::check_part(&settings, part))?;
+                }
+                run_client(&settings, part, ready, stop).await
+            };
+            run.boxed()
+        };
+        if optional::is_optional(&self.settings, part) {
+            parts.start(part, |ready, stop| {
+                optional::supervise(part, attempt, self.failures.clone(), ready, stop)
+            });
+        } else {
+            parts.start(part, attempt);
+        }
     }
-    if settings.runs(Part::Scheduler) {
-        let config = flags::scheduler(settings)?;
-        parts.start(Part::Scheduler, |ready, token| run_scheduler(config, ready, token));
-    }
-    if settings.runs(Part::Ingress) {
-        let args = flags::ingress(settings)?;
-        parts.start(Part::Ingress, |ready, token| balsa_ingress::run(args, ready, token));
-    }
-    if settings.runs(Part::Cloud) {
-        let config = flags::cloud_controllers(settings)?;
-        parts.start(Part::Cloud, |ready, token| run_controllers(config, ready, token));
+}
+
+async fn run_client(
+    settings: &Settings,
+    part: Part,
+    ready: oneshot::Sender<()>,
+    stop: CancellationToken,
+) -> Result<()> {
+    match part {
+        Part::NodeAgent => run_node(settings, ready, stop).await?,
+        Part::Controllers => run_controllers(in_place(|| flags::controllers(settings))?, ready, stop).await?,
+        Part::Cloud => run_controllers(in_place(|| flags::cloud_controllers(settings))?, ready, stop).await?,
+        Part::Scheduler => run_scheduler(in_place(|| flags::scheduler(settings))?, ready, stop).await?,
+        Part::Ingress => balsa_ingress::run(flags::ingress(settings)?, ready, stop).await?,
+        Part::Store | Part::Apiserver | Part::Keeper => unreachable!("{part} is started by itself"),
     }
     Ok(())
+}
+
+async fn run_node(settings: &Settings, ready: oneshot::Sender<()>, stop: CancellationToken) -> Result<()> {
+    let config = in_place(|| flags::nodeagent(settings))?;
+    crate::host::presence::if_found(tokio::fs::remove_file(settings.layout.node_down_file()).await)?;
+    in_place(|| crate::cluster::addons::usual_paths::create(settings));
+    if optional::is_optional(settings, Part::NodeAgent) {
+        return node_process::run(settings, ready, stop).await;
+    }
+    if settings.state.cluster.exposes_metrics {
+        balsa_base::task::spawn(balsa_network::metrics_port::serve(settings.state.place.address));
+    }
+    Ok(balsa_nodeagent::run::run_node(config, ready, stop).await?)
 }
 
 /// Runs the apiserver with the machine service in it. `ready` fires when the cluster's first objects exist too.

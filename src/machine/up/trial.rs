@@ -1,58 +1,60 @@
-//! The trial run of an upgrade: checks that this program could start with the settings of a running machine.
+//! Runs `balsa check` for a running machine that is about to restart, in a new process with that machine's command line.
 //!
-//! The components read their certificates, and this release may add some. So the trial prepares a copy of `pki/`.
+//! The request is that line with a final `--help`, and the variable [`TRIAL`]. Released binaries ask and answer in the same way, so
+//! upgrades work in both directions. The answer is the exit status, and the error on stderr.
 
-use std::fs;
-use std::path::Path;
+use std::process::Stdio;
+use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
+use tokio::io::AsyncWriteExt;
 
-use super::flags;
-use crate::cluster::machines::certificates;
+use super::check;
+use crate::cluster::machines::shared_config::SharedConfig;
 use crate::cluster::settings::{Args, Settings};
-use crate::cluster::upgrade::Programs;
-use crate::host::layout::Layout;
-use crate::host::part::Part;
-use crate::host::presence::if_found;
+use crate::cluster::status::survey::within;
+use crate::cluster::upgrade::TRIAL;
 
-/// The upgrade that asks holds the lock of `programs/`.
-pub fn run(args: Args) -> Result<()> {
+/// With this value of [`TRIAL`], standard input has the cluster's settings to try. A binary gives it only to itself.
+const WITH_SETTINGS: &str = "settings";
+/// Below the 20 s for which `balsa config` waits.
+const TIMEOUT: Duration = Duration::from_secs(18);
+
+/// Answers the request.
+pub async fn run(args: Args) -> Result<()> {
     let mut settings = Settings::resolve(args)?;
-    let scratch = Layout { data_dir: Programs::of(&settings.layout).trial_dir() };
-    let real = std::mem::replace(&mut settings.layout, scratch);
-    let clear = || if_found(fs::remove_dir_all(&settings.layout.data_dir));
-    clear()?;
-    let outcome = check(&settings, &real);
-    clear()?;
-    outcome
-}
-
-fn check(settings: &Settings, real: &Layout) -> Result<()> {
-    let Settings { layout, state, .. } = settings;
-    // Without its parents: only an upgrade makes `programs/`, which keeps other users away from the keys.
-    fs::create_dir(&layout.data_dir).with_context(|| format!("create {}", layout.data_dir.display()))?;
-    let lock = crate::host::lock::FilesLock::acquire(real)?;
-    copy_tree(&real.pki_dir(), &layout.pki_dir()).context("copy the certificates")?;
-    drop(lock);
-    state.save(layout)?;
-    settings.args.shared.prepare_start(layout)?;
-    if state.identity.role.is_control_plane() {
-        certificates::sign_own(layout)?;
+    if std::env::var_os(TRIAL).is_some_and(|value| value == WITH_SETTINGS) {
+        let shared = serde_json::from_reader(std::io::stdin()).context("read the settings to try")?;
+        settings = settings.with_shared(shared)?;
     }
-    certificates::write_kubeconfigs(layout)?;
-    Part::ALL.into_iter().try_for_each(|part| flags::check_fully(settings, part))
+    check::examine(&settings).await?.allow_restart()
 }
 
-fn copy_tree(from: &Path, to: &Path) -> std::io::Result<()> {
-    fs::create_dir(to)?;
-    for entry in fs::read_dir(from)? {
-        let entry = entry?;
-        let (from, to) = (entry.path(), to.join(entry.file_name()));
-        if from.is_dir() {
-            copy_tree(&from, &to)?;
-        } else if from.is_file() {
-            fs::copy(from, to)?;
+/// Fails unless all parts would start if this process restarted now with `shared`. A restart reads the configuration file again.
+pub async fn try_settings(shared: &SharedConfig) -> Result<()> {
+    let mut command = tokio::process::Command::new("/proc/self/exe");
+    command
+        .args(std::env::args_os().skip(1))
+        .arg("--help")
+        .env(TRIAL, WITH_SETTINGS)
+        .env_remove("NOTIFY_SOCKET");
+    command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true);
+    let text = serde_json::to_vec(shared)?;
+    let run = async {
+        let mut child = command.spawn()?;
+        if let Some(mut input) = child.stdin.take() {
+            // A child that ends before it reads says why.
+            input.write_all(&text).await.ok();
         }
-    }
+        child.wait_with_output().await
+    };
+    let output = within(TIMEOUT, run).await.context("run balsa check")?;
+    let error = String::from_utf8_lossy(&output.stderr);
+    ensure!(
+        output.status.success(),
+        "{:.2000} ({})",
+        error.trim().trim_start_matches("balsa: "),
+        output.status
+    );
     Ok(())
 }

@@ -70,10 +70,16 @@ pub fn expand(command: &Command, mut line: Vec<OsString>, default_file: &Path) -
     let is_denied = std::fs::File::open(layout.machine_file())
         .is_err_and(|error| error.kind() == std::io::ErrorKind::PermissionDenied);
     let layout = Some(&layout).filter(|_| runs_machine(verb) && !is_denied);
-    if let Some(layout) = layout.filter(|_| verb.get_name() == "up")
+    if let Some(layout) = layout.filter(|_| matches!(verb.get_name(), "up" | "check"))
         && joining::is_wanted(&line, &documents, layout).with_context(|| path.display().to_string())?
     {
-        line[1] = "join".into();
+        if verb.get_name() == "up" {
+            line[1] = "join".into();
+        } else {
+            eprintln!(
+                "balsa: warning: only the join tries the server and the token, and learns this machine's role; it is checked as a control plane"
+            );
+        }
     }
     insert(command, line, (path, documents), layout)
 }

@@ -17,7 +17,7 @@ const ETCD_SERVERS: &str = "etcd-servers";
 pub fn adapt(layer: &mut Layer, verb: &Command, given: &ArgMatches, layout: Option<&Layout>) -> Result<()> {
     if !matches!(verb.get_name(), "restore" | "recover") {
         let is_wanted = layer.iter().any(|(key, value)| key == EXTERNAL_STORE && is_set(value));
-        if is_wanted && verb.get_name() == "up" && layout.is_some_and(has_the_only_member) {
+        if is_wanted && matches!(verb.get_name(), "up" | "check") && layout.is_some_and(has_the_only_member) {
             eprintln!(
                 "balsa: warning: the key {EXTERNAL_STORE} has no effect yet, because this restored machine has the only store member: join store machines, and restart it"
             );

@@ -1,14 +1,19 @@
 //! The list of errors and warnings, and how it is printed.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Result, bail};
 use clap::ValueEnum;
 
 use crate::cluster::settings::Check;
+use crate::host::part::Part;
 
 #[derive(Clone, Default)]
 pub struct Findings {
     ignored: Vec<Check>,
-    errors: Vec<String>,
+    /// The optional part that the next errors would keep from starting. With `None`, they stop the machine.
+    pub part: Option<Part>,
+    errors: Vec<(Option<Part>, String)>,
     warnings: Vec<String>,
 }
 
@@ -21,31 +26,42 @@ impl Findings {
     pub fn error(&mut self, check: Check, text: impl Into<String>) {
         let is_ignored = self.ignored.contains(&check) || self.ignored.contains(&Check::All);
         let name = check.to_possible_value().expect("no check is skipped");
-        let list = if is_ignored { &mut self.warnings } else { &mut self.errors };
-        list.push(format!("[{}] {}", name.get_name(), text.into()));
+        let text = format!("[{}] {}", name.get_name(), text.into());
+        if is_ignored { self.warning(text) } else { self.fatal(text) }
     }
 
     /// An error that cannot be ignored.
     pub fn fatal(&mut self, text: String) {
-        self.errors.push(text);
+        if !self.errors.iter().any(|(_, known)| *known == text) {
+            self.errors.push((self.part, text));
+        }
     }
 
     pub fn warning(&mut self, text: impl Into<String>) {
         self.warnings.push(text.into());
     }
 
+    /// Fails with the whole list if there is any error.
     pub fn verdict(&self) -> Result<()> {
-        let lines = |label: &str, texts: &[String]| {
-            texts.iter().map(|it| format!("\n  {label}: {it}")).collect::<String>()
-        };
         if !self.errors.is_empty() {
-            bail!(
-                "this machine cannot start; nothing was changed{}{}",
-                lines("error", &self.errors),
-                lines("warning", &self.warnings)
-            );
+            bail!("this machine cannot start; nothing was changed{}", self.list());
         }
         Ok(())
+    }
+
+    /// The parts without which the machine would start, or `None` if it would not start.
+    pub fn unfit_parts(&self) -> Option<BTreeSet<Part>> {
+        self.errors.iter().map(|(part, _)| *part).collect()
+    }
+
+    pub fn errors(&self) -> impl Iterator<Item = &str> {
+        self.errors.iter().map(|(_, text)| text.as_str())
+    }
+
+    /// Each finding starts a new, indented line.
+    pub fn list(&self) -> String {
+        let errors = self.errors().map(|text| format!("\n  error: {text}"));
+        errors.chain(self.warnings.iter().map(|text| format!("\n  warning: {text}"))).collect()
     }
 
     pub fn print_warnings(&self) {

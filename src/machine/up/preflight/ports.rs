@@ -1,5 +1,7 @@
 //! Tries the ports that the parts will listen on. They are taken from the parts' own command lines.
 
+use std::collections::BTreeSet;
+use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 
 use balsa_controller_runtime::flags::{CONTROLLERS_PORT, SCHEDULER_PORT};
@@ -13,15 +15,23 @@ const STORE_METRICS: &str = "the store's metrics";
 /// An address, its purpose, and the flag that changes it.
 type Listener = (SocketAddr, &'static str, &'static str);
 
-pub fn check(settings: &Settings, findings: &mut Findings) {
-    let parts = Part::ALL.into_iter().filter(|part| settings.runs(*part));
-    let wanted = parts.flat_map(|part| listeners(part, &flags::words(settings, part)));
-    // The sockets stay open, so that two parts with one port are found too.
-    let mut open = Vec::new();
-    for (address, purpose, flag) in wanted.filter(|(address, ..)| address.port() != 0) {
-        match TcpListener::bind(address) {
-            Ok(socket) => open.push(socket),
-            Err(error) => {
+/// Remembers the ports of the parts that were checked before, so that two parts with one port are found too.
+#[derive(Default)]
+pub struct Ports {
+    /// The ports that a restart would free.
+    held: BTreeSet<u16>,
+    wanted: Vec<SocketAddr>,
+}
+
+impl Ports {
+    pub fn with_held(held: BTreeSet<u16>) -> Self {
+        Self { held, wanted: Vec::new() }
+    }
+
+    pub fn check(&mut self, settings: &Settings, part: Part, findings: &mut Findings) {
+        let wanted = listeners(part, &flags::words(settings, part));
+        for (address, purpose, flag) in wanted.into_iter().filter(|(address, ..)| address.port() != 0) {
+            if let Err(error) = self.reserve(address) {
                 let (port, ip) = (address.port(), address.ip());
                 let remedy = format!("choose another with {flag}, or see who has it with ss -ltnp");
                 findings.error(
@@ -29,6 +39,23 @@ pub fn check(settings: &Settings, findings: &mut Findings) {
                     format!("port {port} for {purpose} cannot be used on {ip} ({error}): {remedy}"),
                 );
             }
+        }
+    }
+
+    fn reserve(&mut self, address: SocketAddr) -> std::io::Result<()> {
+        let overlaps = |other: &SocketAddr| {
+            let is_any = other.ip().is_unspecified() || address.ip().is_unspecified();
+            other.port() == address.port() && (is_any || other.ip() == address.ip())
+        };
+        if self.wanted.iter().any(overlaps) {
+            return Err(std::io::Error::other("another component of this machine is set to use it"));
+        }
+        self.wanted.push(address);
+        match TcpListener::bind(address) {
+            Err(error) if error.kind() == ErrorKind::AddrInUse && self.held.contains(&address.port()) => {
+                Ok(())
+            }
+            bound => bound.map(drop),
         }
     }
 }

@@ -1,9 +1,12 @@
-//! Reports the mistakes in `registries.yaml` and the runtime's other optional files to `balsa status`, as soon as they are saved.
+//! Reports the mistakes in static pods, `registries.yaml` and the runtime's other optional files to `balsa status`, as soon as they
+//! are saved.
+
+use std::sync::Arc;
 
 use anyhow::Result;
 use balsa_base::blocking::in_place;
 use balsa_base::task::spawn_blocking;
-use balsa_nodeagent::config::RuntimeChoice;
+use balsa_nodeagent::check::optional_files;
 use balsa_nodeagent::runtime::review::Review;
 
 use super::flags;
@@ -11,20 +14,26 @@ use crate::cluster::duty::DutyContext;
 use crate::cluster::machines::folder_watch::FolderWatch;
 use crate::host::part::Part;
 
-const PROBLEM: &str = "runtime-files";
+const PROBLEM: &str = "node-files";
 
-pub async fn duty(context: DutyContext) -> Result<()> {
+pub async fn duty(mut context: DutyContext) -> Result<()> {
     if !context.settings.has(Part::NodeAgent) {
         return Ok(());
     }
-    // The start reports wrong flags, and another runtime reads none of these files.
-    let runtime = in_place(|| flags::nodeagent(&context.settings)).map(|config| config.runtime);
-    let Ok(RuntimeChoice::Supervised(config)) = runtime else { return Ok(()) };
+    let config = loop {
+        if let Ok(config) = in_place(|| flags::nodeagent(&context.settings)) {
+            break Arc::new(config);
+        }
+        // The agent reports that error itself, and the machine is up once it is corrected.
+        if context.is_up.changed().await.is_err() {
+            return Ok(());
+        }
+    };
     let mut watched = Vec::new();
     let mut watch = None;
     loop {
         let config = config.clone();
-        let Review { problems, folders } = spawn_blocking(move || Review::of(&config)).await?;
+        let Review { problems, folders } = spawn_blocking(move || optional_files(&config)).await?;
         context.change_report(|report| {
             report.problems.retain(|duty, _| !duty.starts_with(PROBLEM));
             let numbered = problems.into_iter().enumerate();

@@ -1,0 +1,108 @@
+//! `balsa check` foretells a start and changes nothing. An error in an optional part leaves the store and the API server running.
+
+use std::fs;
+
+use anyhow::{Result, ensure};
+
+use crate::harness::{self, Machine, says, until};
+
+const FILES: &str = "find /var/lib/balsa /etc/balsa /run/ -name 'balsa-check-*' -o ! -path '/run/*' | sort | xargs ls -ld --full-time";
+const OF_PARTS: &str = "
+nodeagent-arg: { config: /etc/balsa/kubelet.yaml }
+scheduler-arg: { config: /etc/balsa/scheduler.yaml }
+backup-every: 1h";
+const KUBELET: &str = "apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n";
+const SCHEDULER: &str = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n";
+
+#[test]
+fn the_check_foretells_the_start_and_optional_parts_fail_alone() -> Result<()> {
+    harness::run(|site| {
+        let m1 = &site.machine("m1")?;
+        before_the_first_start(m1)?;
+        m1.configure("")?;
+        m1.start("up")?;
+        while_it_runs(m1)?;
+        optional_parts_fail_alone(m1)?;
+
+        m1.stop()?;
+        m1.sh("mv /var/lib/balsa/pki /var/lib/balsa/unmounted")?;
+        for verb in ["check", "up"] {
+            says(&m1.balsa_fails(verb)?, "/var/lib/balsa/pki/ca.crt is missing")?;
+        }
+        m1.sh(
+            "mv -T /var/lib/balsa/unmounted /var/lib/balsa/pki; mv /var/lib/balsa/store /var/lib/balsa/moved",
+        )?;
+        says(&m1.balsa_fails("check")?, "the cluster's data is missing in /var/lib/balsa/store")
+    })
+}
+
+fn before_the_first_start(m1: &Machine) -> Result<()> {
+    let before = m1.sh(FILES)?;
+    says(
+        &m1.balsa("check --apiserver-arg audit-log-path=/etc/balsa/logs/audit.log")?,
+        "this machine would start",
+    )?;
+    m1.balsa("check --data-dir /var/lib/balsa/other")?;
+    for (flags, verdict, cause) in [
+        ("--apiserver-arg tls-cert-file=/no/api.crt", "would not start", "/no/api.crt"),
+        ("--apiserver-arg audit-log-path=/etc/balsa", "would not start", "it is a folder"),
+        ("--store-arg election-timeout=1", "would not start", "election"),
+        ("--secure-port 10250", "would not start", "[ports] port 10250"),
+        ("--nodeagent-arg tls-cert-file=/no/node.crt", "without the node agent", "/no/node.crt"),
+        ("--ingress-arg http-port=443", "without the ingress controller", "both 443"),
+        ("--controllers-arg client-ca-file=/no/ca.crt", "without the controller manager", "/no/ca.crt"),
+    ] {
+        let said = m1.balsa_fails(&format!("check {flags}"))?;
+        says(&said, verdict).and(says(&said, cause))?;
+    }
+    assert_eq!(m1.sh(FILES)?, before);
+    m1.configure("no-such-key: 1")?;
+    says(&m1.balsa_fails("check")?, "no-such-key: unknown key")
+}
+
+fn while_it_runs(m1: &Machine) -> Result<()> {
+    m1.balsa("check")?;
+    says(&m1.balsa_fails("check --scheduler-arg secure-port=10257")?, "[ports] port 10257")?;
+    m1.sh("cd /var/lib/balsa/pki; mv ca.key ca.key.good; echo text >ca.key")?;
+    says(&m1.balsa_fails("check")?, "/var/lib/balsa/pki/ca.key")?;
+    m1.sh("cd /var/lib/balsa/pki; mv ca.key.good ca.key")?;
+
+    // The running process has not read these.
+    for (lines, cause) in [("no-such-key: 1", "no-such-key"), (OF_PARTS, "kubelet.yaml")] {
+        m1.configure(lines)?;
+        let said = m1.balsa_fails("config set apiserver.event-ttl=2h")?;
+        says(&said, "nothing was changed").and(says(&said, cause))?;
+    }
+    m1.configure("")?;
+
+    let manifest = m1.data_dir().join("manifests/bad.yaml");
+    fs::write(&manifest, "spec: [")?;
+    let problem =
+        "a static pod is not started or updated: correct or remove /var/lib/balsa/manifests/bad.yaml";
+    until("the status has the manifest", || says(&m1.balsa_fails("status")?, problem))?;
+    says(&m1.balsa_fails("check")?, problem)?;
+    Ok(fs::remove_file(manifest)?)
+}
+
+fn optional_parts_fail_alone(m1: &Machine) -> Result<()> {
+    let shows = |problem: &str| until(problem, || says(&m1.balsa_fails("status")?, problem));
+    m1.configure(OF_PARTS)?;
+    fs::write(m1.etc_dir().join("kubelet.yaml"), KUBELET)?;
+    // The preflight finds this error, and the scheduler finds its own.
+    let runc = m1.sh("command -v runc")?;
+    m1.sh(&format!("mount --bind /dev/null {runc}"))?;
+    m1.restart("up")?;
+    m1.write("without-two-parts")?;
+    shows("the node agent does not run: [programs] the command runc is missing")?;
+    shows("the scheduler does not run")?;
+    until("the schedule takes a backup", || m1.sh("ls /var/lib/balsa/backups/*"))?;
+
+    fs::write(m1.etc_dir().join("kubelet.yaml"), format!("{KUBELET}maxPods: many\n"))?;
+    fs::write(m1.etc_dir().join("scheduler.yaml"), SCHEDULER)?;
+    m1.sh(&format!("umount {runc}"))?;
+    shows("kubelet.yaml")?;
+    fs::write(m1.etc_dir().join("kubelet.yaml"), KUBELET)?;
+    until("the status is healthy", || m1.balsa("status"))?;
+    ensure!(m1.log().matches(" is up after ").count() == 1, "the machine has restarted");
+    m1.balsa("config set apiserver.event-ttl=2h").map(drop)
+}
