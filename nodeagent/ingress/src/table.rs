@@ -179,8 +179,8 @@ impl Ingresses {
             None => host::patterns(request_host).iter().find_map(|pattern| self.routes.get(pattern))?,
         };
         let Route { when, rule } = routes.iter().find(|route| route.when.has_path(&wanted.path))?;
-        let is_meant =
-            when.pattern.is_none() && !when.path.is_empty() && (wanted.accepts_root || when.path != "/");
+        let is_prefix = when.pattern.is_none() || path::below(&when.path, &wanted.path).is_some();
+        let is_meant = is_prefix && !when.path.is_empty() && (wanted.accepts_root || when.path != "/");
         let is_plain =
             rule.access.is_none() && rule.rewrite_target.is_none() && rule.fixed_redirect.is_none();
         let is_own = rule.ingress_namespace.as_ref() == Some(&wanted.namespace);

@@ -37,6 +37,8 @@ pub struct Annotations {
     pub https: Https,
     pub rewrite_target: Option<Template>,
     pub uses_regex: bool,
+    /// The Ingress has the class `nginx`, so it gets more of that controller's defaults.
+    pub is_for_nginx: bool,
     pub body_bytes: Option<u64>,
     pub backend: BackendOptions,
     pub redirects: Redirects,
@@ -75,6 +77,7 @@ impl Annotations {
             access: reader.checks(input, ingress).into_access().map(Arc::new),
             https: reader.https(if is_for_nginx { Https::IfHostHasTls } else { Https::Never }),
             uses_regex: reader.nginx("use-regex", boolean) == Some(true) || rewrite_target.is_some(),
+            is_for_nginx,
             rewrite_target,
             body_bytes: reader.nginx("proxy-body-size", size).filter(|bytes| *bytes > 0),
             backend: backend::read(&mut reader),

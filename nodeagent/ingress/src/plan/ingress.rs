@@ -207,7 +207,7 @@ impl Merge<'_> {
         let rewrite_target = self.annotations.rewrite_target.clone().filter(|target| target.as_str() != path);
         let mut rule = Rule { rewrite_target, ..self.rule(host, &given.backend) };
         if let Some(Affinity { path: cookie_path @ None, .. }) = &mut rule.affinity
-            && when.pattern.is_none()
+            && !pattern::has_operator(path)
         {
             *cookie_path = cookie_attribute(&when.path).ok().map(str::to_owned);
         }
@@ -230,9 +230,9 @@ impl Merge<'_> {
     /// A certificate authority has no password, and the certificate for HTTPS does not exist yet. Other requests for
     /// the path take the ordinary route, which follows this one.
     fn challenge_route(&mut self, host: &str, when: &Match, backend: &IngressBackend) -> Route {
-        let Rule { access, backends, .. } = self.rule(host, backend);
+        let Rule { access, backends, ingress_namespace, .. } = self.rule(host, backend);
         let access = access.and_then(|access| access.without_login()).map(Arc::new);
-        let rule = Arc::new(Rule { access, backends, ..Rule::default() });
+        let rule = Arc::new(Rule { access, backends, ingress_namespace, ..Rule::default() });
         Route { when: Match { is_acme_challenge: true, ..when.clone() }, rule }
     }
 
@@ -243,7 +243,10 @@ impl Merge<'_> {
         let loose = path::loose(if has_operator { pattern::stem(path) } else { path });
         let as_given = Match { path: path.to_owned(), loose: loose.clone(), ..Match::default() };
         let plain = Match::of_path(path, path_type);
-        let problem = if has_operator && self.annotations.uses_regex {
+        // To ingress-nginx, `/app` is a pattern too, and matches `/APP` and `/apple`. Other classes keep the path's type,
+        // so that an upgrade publishes no further paths. `/` matches all as it is, and patterns do not decode escapes.
+        let is_plain_pattern = self.annotations.is_for_nginx && path != "/" && !path.contains('%');
+        let problem = if self.annotations.uses_regex && (has_operator || is_plain_pattern) {
             match self.compile(host, path) {
                 Ok(pattern) => return Match { pattern: Some(pattern), ..as_given },
                 Err(problem) => Some(problem),

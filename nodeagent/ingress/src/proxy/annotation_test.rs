@@ -192,4 +192,11 @@ async fn bodies_above_the_size_are_refused() {
         stream.write_all(body.as_bytes()).await.unwrap();
         assert_eq!(&read_until(&mut stream, "\r\n").await[9..12], expected, "{size} {header}");
     }
+    install(&site, &ingress("app", "Prefix", "/app", &format!("proxy-body-size=3 {BASIC}")));
+    let mut stream = site.send("PUT /app", "Content-Length: 4\n").await;
+    assert_eq!(
+        &read_until(&mut stream, "\r\n").await[9..12],
+        "413",
+        "the size is checked before the password"
+    );
 }

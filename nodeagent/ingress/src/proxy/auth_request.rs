@@ -127,7 +127,6 @@ fn head(auth: &AuthUrl, host: &str, values: &Values, of_client: &HeaderMap) -> R
         ("x-original-url", &format!("{scheme}://{http_host}{request_uri}")),
         ("x-original-uri", request_uri),
         ("x-original-method", values.method.as_str()),
-        ("x-scheme", scheme),
         ("x-auth-request-redirect", redirect.as_deref().unwrap_or(request_uri)),
         ("x-sent-from", "nginx-ingress-controller"),
     ] {

@@ -55,12 +55,16 @@ async fn exchange(connection: &Arc<Connection>, request: Request<Incoming>, sent
     let target = Target::of(&head, sent, connection).ok_or(StatusCode::BAD_REQUEST)?;
     set_uri(&mut head, sent)?;
     let offer = Offer::take(&mut head);
+    let claimed_addresses = headers::claimed_addresses(&head.headers);
     headers::prepare_request(&mut head.headers, &target, connection)?;
     // An HTTPRoute may match on these headers.
     if let Some(offer) = offer.as_ref().filter(|offer| offer.is_websocket) {
         offer.add_to(&mut head.headers)?;
     }
     let (route, access_rules) = find_route(connection, &target, &head)?;
+    if route.rule.ingress_namespace.is_some() {
+        headers::prepare_for_ingress(&mut head.headers, connection.scheme(), &claimed_addresses)?;
+    }
     let offer = offer.filter(|offer| offer.is_websocket || route.rule.passes_any_upgrade);
     let cors = route.rule.cors.clone();
     let origin = cors.as_ref().and_then(|cors| cors.allowed_origin(&head.headers));
@@ -92,6 +96,9 @@ impl Routed<'_> {
         if let Some((code, location)) = target.redirect(route, connection) {
             return redirect(&route.rule, code, &location);
         }
+        if route.rule.body_bytes.is_some_and(|limit| body.size_hint().lower() > limit) {
+            return Err(StatusCode::PAYLOAD_TOO_LARGE);
+        }
         let authorizer = &connection.proxy.authorizer;
         let own = route.rule.access.as_ref();
         let cookies = match authorizer.check(access_rules, own, connection, &values, &mut head.headers).await
@@ -108,9 +115,6 @@ impl Routed<'_> {
         let Self { connection, target, route, .. } = self;
         if let Some(location) = target.rewritten_url(route) {
             return redirect(&route.rule, StatusCode::FOUND.as_u16(), &location);
-        }
-        if route.rule.body_bytes.is_some_and(|limit| body.size_hint().lower() > limit) {
-            return Err(StatusCode::PAYLOAD_TOO_LARGE);
         }
         set_uri(&mut head, &target.forwarded(route).ok_or(StatusCode::BAD_REQUEST)?)?;
         if let Some(host) = &route.rule.rewrite.hostname {

@@ -55,6 +55,31 @@ pub fn prepare_request(
     set(headers, "x-forwarded-proto", connection.scheme())
 }
 
+/// The addresses that the client has listed in `X-Forwarded-For`, which [`prepare_request`] replaces.
+pub fn claimed_addresses(headers: &HeaderMap) -> Vec<u8> {
+    let lines: Vec<&[u8]> = headers.get_all("x-forwarded-for").iter().map(HeaderValue::as_bytes).collect();
+    lines.join(&b", "[..])
+}
+
+/// Adds the further headers of ingress-nginx. Some frameworks prefer them to `X-Forwarded-Proto`, so a client must not set them.
+pub fn prepare_for_ingress(
+    headers: &mut HeaderMap,
+    scheme: &str,
+    claimed_addresses: &[u8],
+) -> Result<(), StatusCode> {
+    for name in ["x-scheme", "x-original-forwarded-for"] {
+        remove_any_spelling(headers, &HeaderName::from_static(name));
+    }
+    if !claimed_addresses.is_empty() {
+        set(headers, "x-original-forwarded-for", claimed_addresses)?;
+    }
+    if headers.get("x-request-id").is_none_or(HeaderValue::is_empty) {
+        set(headers, "x-request-id", format!("{:032x}", rand::random::<u128>()))?;
+    }
+    set(headers, "x-scheme", scheme)?;
+    set(headers, "x-forwarded-scheme", scheme)
+}
+
 /// Applies a route's edits and counts this hop, which the edits cannot undo.
 pub fn edit_request<'a>(
     headers: &mut HeaderMap,

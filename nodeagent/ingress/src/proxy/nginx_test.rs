@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use balsa_client::ObjectKey;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 use super::annotation_test::{BASIC, ELSEWHERE, ingress, install, status};
 use super::traffic_test::{Site, read_until, tls_secret};
@@ -53,6 +53,7 @@ async fn only_a_listed_acme_challenge_is_exempt() {
             let answer = site.get(CHALLENGE, "").await;
             assert!(answer.starts_with(&format!("HTTP/1.1 {of_challenge}")), "{annotations}: {answer}");
             assert!(!answer.contains("secret"), "{answer}");
+            assert_eq!(answer.contains("x-scheme=http"), of_challenge == 200, "{answer}");
             for end in ["/x", "?path=/admin", "%2Fx", ";x", ".php", "\\x", "/%252e%252e/admin"] {
                 assert_eq!(
                     status(&site, &format!("{CHALLENGE}{end}"), "").await,
@@ -125,6 +126,54 @@ async fn the_class_nginx_redirects_to_https_by_default() {
                 .concat(),
         );
         assert_eq!(status(&site, "/app", "").await, expected, "{class} {tls} {annotations}");
+    }
+}
+
+#[tokio::test]
+async fn with_the_class_nginx_a_plain_path_is_a_pattern_too() {
+    let site = Site::start("").await;
+    for (class, of_other_spellings) in [("nginx", 200), ("balsa", 404)] {
+        let app = with_spec(&format!("ingressClassName: {class}"), &app("use-regex=true affinity=cookie"));
+        site.install(&[STAND_IN, &app].concat());
+        assert!(site.get("/app/a", "").await.contains("; Path=/app;"), "{class}");
+        for path in ["/APP", "/apple"] {
+            assert_eq!(status(&site, path, "").await, of_other_spellings, "{class} {path}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn backends_get_the_headers_of_ingress_nginx_and_no_forged_ones() {
+    let site = Site::start("").await;
+    install(&site, "");
+    let forged =
+        "X-Scheme: forged\nX_Scheme: forged\nX-Forwarded-Scheme: forged\nX-Original-Forwarded-For: forged\n";
+    let answer = site.get("/", forged).await;
+    let lines: Vec<&str> = answer.lines().collect();
+    assert!(lines.contains(&"x-scheme=http") && lines.contains(&"x-forwarded-scheme=http"), "{answer}");
+    assert!(!answer.contains("forged") && !answer.contains("x-original-forwarded-for"), "{answer}");
+    assert_eq!(lines.iter().find_map(|line| line.strip_prefix("x-request-id=")).map(str::len), Some(32));
+    let answer = site.get("/", "X-Request-ID: mine\nX-Forwarded-For: a\nX-Forwarded-For: b\n").await;
+    for line in ["x-request-id=mine", "x-original-forwarded-for=a, b", "x-forwarded-for=127.0.0.1"] {
+        assert!(answer.lines().any(|found| found == line), "{line}: {answer}");
+    }
+}
+
+#[tokio::test]
+async fn an_endpoint_that_does_not_accept_in_time_gives_504() {
+    let mut site = Site::start("").await;
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    // One connection fills this queue, and the kernel ignores all later ones.
+    let backend = socket.listen(0).unwrap();
+    site.live = backend.local_addr().unwrap();
+    let _queued = TcpStream::connect(site.live).await.unwrap();
+    for protocol in ["HTTP", "GRPC"] {
+        // The read timeout would give 504 too.
+        let timeouts = "proxy-connect-timeout=1 proxy-read-timeout=60";
+        install(&site, &app(&format!("{timeouts} backend-protocol={protocol}")));
+        let answer = tokio::time::timeout(Duration::from_secs(30), status(&site, "/app", "")).await;
+        assert_eq!(answer, Ok(504), "{protocol}");
     }
 }
 

@@ -4,6 +4,7 @@
 //! host, so each HTTP/2 endpoint has one shared connection here.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::error::Error;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -21,6 +22,7 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use rustls::ClientConfig;
 use tokio::net::TcpStream;
+use tokio::time::error::Elapsed;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tokio_util::either::Either;
@@ -61,6 +63,17 @@ impl Failure {
 
     fn unreachable(cause: impl Into<BoxError>) -> Self {
         Self { cause: cause.into(), may_retry: true }
+    }
+
+    fn status(&self) -> StatusCode {
+        let first: &(dyn Error + 'static) = &*self.cause;
+        let is_timeout = std::iter::successors(Some(first), |&cause| cause.source()).any(|cause| {
+            cause.is::<Elapsed>()
+                || cause
+                    .downcast_ref::<io::Error>()
+                    .is_some_and(|error| error.kind() == io::ErrorKind::TimedOut)
+        });
+        if is_timeout { StatusCode::GATEWAY_TIMEOUT } else { StatusCode::BAD_GATEWAY }
     }
 }
 
@@ -106,25 +119,27 @@ impl Upstream {
         let (has_body, body) = (body.is_some(), Unsent::new(body));
         let first = first.unwrap_or_else(|| rand::random_range(0..endpoints.ready.len()));
         let (later, sooner) = endpoints.ready.split_at(first);
+        let mut status = StatusCode::BAD_GATEWAY;
         for address in sooner.iter().chain(later).take(CONNECT_ATTEMPTS) {
             let outcome = if endpoints.protocol.is_http2() && !head.headers.contains_key(UPGRADE) {
                 self.send_http2(endpoints, *address, head.clone(), body.offer()).await
             } else {
                 self.send_http1(endpoints, *address, head.clone(), has_body.then(|| body.offer())).await
             };
-            let Failure { cause, may_retry } = match outcome {
+            let failure = match outcome {
                 Ok(mut response) => {
                     response.extensions_mut().insert(*address);
                     return Ok(response);
                 }
                 Err(failure) => failure,
             };
-            tracing::debug!(%address, ?cause, "an endpoint failed");
-            if !may_retry {
+            tracing::debug!(%address, cause = ?failure.cause, "an endpoint failed");
+            status = failure.status();
+            if !failure.may_retry {
                 break;
             }
         }
-        Err(StatusCode::BAD_GATEWAY)
+        Err(status)
     }
 
     async fn send_http1(
