@@ -8,7 +8,7 @@ need() { PATH=${PATH//"$WRAPPERS:"/} command -v "$1" >/dev/null || [[ $1 == /* &
 is_root() { [ "$(id -u)" = 0 ]; }
 
 # Debian starts the service of each package that it installs. The tests run their own, and etcd's would take the store's ports.
-UNWANTED_SERVICES=(etcd-server:etcd haproxy:haproxy prometheus:prometheus docker-registry:docker-registry)
+UNWANTED_SERVICES=(etcd-server:etcd haproxy:haproxy prometheus:prometheus docker-registry:docker-registry nginx:nginx)
 
 install_missing() {
   local entry new_services=()
@@ -81,6 +81,19 @@ need_package() {
   need jq jq
   need dpkg-shlibdeps dpkg-dev
   need_static_busybox
+}
+
+need_replaced() {
+  need dnsmasq dnsmasq-base
+  need jq jq
+  need openssl openssl
+  need nginx nginx
+  need /usr/lib/nginx/modules/ngx_http_lua_module.so libnginx-mod-http-lua
+  need /usr/lib/nginx/modules/ngx_http_headers_more_filter_module.so libnginx-mod-http-headers-more-filter
+  need /usr/lib/nginx/modules/ngx_http_set_misc_module.so libnginx-mod-http-set-misc
+  need /usr/share/lua/5.1/cjson/util.lua lua-cjson
+  need /usr/share/lua/5.1/nginx/cookie.lua lua-nginx-cookie
+  need /usr/share/lua/5.1/nginx/dns/resolver.lua lua-nginx-dns
 }
 
 need_lab() {
