@@ -29,6 +29,7 @@ use balsa_controller_runtime::reconcile::world::settings::Settings;
 use balsa_controller_runtime::token_key::TokenKey;
 use clap::{ArgAction, Args};
 use ipnet::IpNet;
+use jiff::tz::TimeZone;
 use tracing::warn;
 
 use self::config_file::ConfigFile;
@@ -202,6 +203,7 @@ impl ControllersArgs {
             node_load_balancer: self.node_load_balancer,
             signing: self.signing.settings()?,
             autoscaler: self.autoscaler.clone(),
+            local_time_zone: TimeZone::try_system().unwrap_or(TimeZone::UTC),
         })
     }
 

@@ -191,6 +191,7 @@ impl Session {
             "terminated-pod-gc-threshold" => {
                 settings.terminated_pod_gc_threshold = value.parse().expect("a number");
             }
+            "local-time-zone" => settings.local_time_zone = jiff::tz::TimeZone::get(value).expect("a zone"),
             other => panic!("no setting {other}"),
         }
     }

@@ -88,7 +88,7 @@ impl Step<'_> {
 
     fn read(&mut self) -> Option<(Schedule, TimeZone)> {
         let zone = self.spec.time_zone.as_deref();
-        let zone = match zone.map_or(Ok(TimeZone::UTC), TimeZone::get) {
+        let zone = match zone.map_or_else(|| Ok(self.world.settings.local_time_zone.clone()), TimeZone::get) {
             Ok(zone) => zone,
             Err(error) => {
                 let message = format!("invalid timeZone: {:?}: {error}", zone.unwrap_or_default());

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use balsa_base::flags::kubernetes::Features;
 use ipnet::IpNet;
+use jiff::tz::TimeZone;
 
 use super::provider::Cloud;
 use crate::flags::autoscaler::AutoscalerFlags;
@@ -52,6 +53,8 @@ pub struct Settings {
     pub node_load_balancer: Option<bool>,
     pub signing: Signing,
     pub autoscaler: AutoscalerFlags,
+    /// The zone of a CronJob that names none.
+    pub local_time_zone: TimeZone,
 }
 
 impl Default for Settings {
@@ -79,6 +82,7 @@ impl Default for Settings {
             node_load_balancer: None,
             signing: Signing::default(),
             autoscaler: AutoscalerFlags::default(),
+            local_time_zone: TimeZone::UTC,
         }
     }
 }
