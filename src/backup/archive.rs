@@ -42,6 +42,9 @@ pub struct Manifest {
     pub cluster: ClusterSettings,
     pub machine: String,
     pub time: Timestamp,
+    /// The public keys that the file was encrypted to. Earlier releases do not list them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub recipients: Vec<String>,
 }
 
 impl Manifest {
@@ -53,12 +56,19 @@ impl Manifest {
             cluster: state.cluster.clone(),
             machine: state.identity.name.clone(),
             time,
+            recipients: Vec::new(),
         }
     }
 }
 
 /// Contents by path below the data directory.
 pub type Files = BTreeMap<String, Vec<u8>>;
+
+/// The cluster's settings among `files`.
+pub fn settings_in(files: &Files) -> Result<SharedConfig> {
+    let parsed = files.get(shared_config::FILE).map(|json| serde_json::from_slice(json));
+    Ok(parsed.transpose().context(shared_config::FILE)?.unwrap_or_default())
+}
 
 /// A backup that has passed all checks.
 pub struct Checked {
@@ -69,6 +79,8 @@ pub struct Checked {
     pub status: Status,
     /// The size of the backup file.
     pub bytes: u64,
+    /// The recipients in the manifest, or else the public keys of the identities that decrypted the file.
+    pub recipients: Vec<String>,
 }
 
 impl fmt::Display for Checked {
@@ -91,9 +103,7 @@ pub fn write(manifest: &Manifest, files: &Files, snapshot: &Spool, scratch: &Pat
         header.set_mtime(manifest.time.as_second().unsigned_abs());
         tar.append_data(&mut header, name, data)
     };
-    let shared = files.get(shared_config::FILE).map(|json| serde_json::from_slice::<SharedConfig>(json));
-    let has_keyring =
-        shared.transpose().context(shared_config::FILE)?.is_some_and(|shared| shared.keyring.is_in_use());
+    let has_keyring = settings_in(files)?.keyring.is_in_use();
     let format = if has_keyring { FORMAT_WITH_KEYRING } else { manifest.format };
     let json = serde_json::to_vec_pretty(&Manifest { format, ..manifest.clone() })?;
     append(MANIFEST, json.len() as u64, &mut &json[..])?;
@@ -125,7 +135,11 @@ pub fn read(path: &Path, secret: Option<&Secret>, scratch: &Path) -> Result<Chec
         let secret = secret.ok_or(MissingKey::NotGiven)?;
         let plain = Spool::new(scratch)?;
         age::decrypt(secret, file.take(SNAPSHOT_BYTES), plain.writer()?)?;
-        return Ok(Checked { bytes: metadata.len(), ..read(&plain.path(), None, scratch)? });
+        let mut checked = Checked { bytes: metadata.len(), ..read(&plain.path(), None, scratch)? };
+        if checked.recipients.is_empty() {
+            checked.recipients = secret.public_keys();
+        }
+        return Ok(checked);
     }
     let snapshot = Spool::new(scratch)?;
     let (manifest, files) = if file.fill_buf()?.starts_with(&GZIP_MAGIC) {
@@ -147,7 +161,8 @@ pub fn read(path: &Path, secret: Option<&Secret>, scratch: &Path) -> Result<Chec
         other => other?,
     }
     let status = status::of(&snapshot.path())?;
-    Ok(Checked { manifest, files, snapshot, status, bytes: metadata.len() })
+    let recipients = manifest.as_ref().map(|manifest| manifest.recipients.clone()).unwrap_or_default();
+    Ok(Checked { manifest, files, snapshot, status, bytes: metadata.len(), recipients })
 }
 
 fn unpack(file: impl Read, snapshot: &Spool) -> Result<Files> {

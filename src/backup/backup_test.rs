@@ -56,6 +56,7 @@ fn backup(name: &Name, keys: &[&str], snapshot: &[u8], dir: &Path) -> Spool {
         cluster,
         machine: "m1".into(),
         time: name.time,
+        recipients: Vec::new(),
     };
     let files = keys.iter().map(|key| ((*key).to_owned(), b"pem".to_vec())).collect();
     archive::write(&manifest, &files, &spool(snapshot, dir), dir).unwrap()

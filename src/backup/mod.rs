@@ -2,7 +2,7 @@
 //!
 //! Promised: a backup is reported only after it was read back from its destination, and older ones are deleted only
 //! then. A new backup is deleted only if it was read and is bad.
-//! The file holds every Secret and the keys of the CAs, and is encrypted only if the machine has recipients.
+//! The file holds every Secret and the keys of the CAs, and is encrypted only if the cluster or the machine has recipients.
 
 pub mod after_restore;
 pub mod age;

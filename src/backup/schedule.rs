@@ -2,11 +2,13 @@
 //!
 //! A backup is due one period after the newest one at the destination, or at once if that one cannot be verified.
 //! Restarts therefore neither delay nor repeat a backup, and machines can share a destination.
+//! A change of the cluster's backup settings needs no restart.
 
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use jiff::Timestamp;
+use tokio::time::timeout;
 
 use crate::backup::Destination;
 use crate::backup::limits::{LONGEST_PAUSE, RETRY};
@@ -15,9 +17,12 @@ use crate::backup::receipt::Receipt;
 use crate::backup::take::{read_back, take};
 use crate::backup::unverified::Unverified;
 use crate::cluster::duty::DutyContext;
-use crate::cluster::machines::backup_policy::{Location, Policy, SHORTEST_PERIOD};
+use crate::cluster::machines::backup_policy::{Policy, SHORTEST_PERIOD};
 use crate::cluster::machines::folder_watch::FolderWatch;
-use crate::cluster::machines::{State, StoreClient};
+use crate::cluster::machines::shared_config::SharedConfig;
+use crate::cluster::machines::{Report, State, StoreClient};
+
+const PROBLEM: &str = "backup";
 
 pub async fn run(context: DutyContext) -> Result<()> {
     if !context.settings.state.identity.role.is_control_plane() {
@@ -26,7 +31,7 @@ pub async fn run(context: DutyContext) -> Result<()> {
         }
         return Ok(());
     }
-    tokio::join!(report_receipts(&context), keep_schedule(context.clone()));
+    tokio::join!(report_receipts(&context), keep_schedule(&context));
     Ok(())
 }
 
@@ -44,42 +49,77 @@ async fn report_receipts(context: &DutyContext) {
     }
 }
 
-async fn keep_schedule(mut context: DutyContext) {
-    let Some(period) = context.settings.state.backup.period() else { return };
-    context.change_report(|report| report.backup_period_seconds = Some(period.as_secs()));
-    if context.is_serving.wait_for(|is_serving| *is_serving).await.is_err() {
-        return;
-    }
+async fn keep_schedule(context: &DutyContext) {
+    let mut report = context.report.subscribe();
+    let mut is_serving = context.is_serving.clone();
     let (mut retry, mut good) = (RETRY.first, None);
     loop {
-        let pause = match round(&context, period, &mut good).await {
-            Ok(last) => {
-                context.set_problem("backup", None);
+        let version = running_version(&report.borrow());
+        let mut period = None;
+        let attempt = async {
+            let policy = announce_policy(context)?;
+            period = policy.period();
+            let Some(period) = period else { return anyhow::Ok(None) };
+            if is_serving.wait_for(|is_serving| *is_serving).await.is_err() {
+                return Ok(None);
+            }
+            let last = round(context, &policy, period, &mut good).await?;
+            // With the jitter, one of the machines that share a destination goes first.
+            Ok(Some(period.saturating_sub(age(last)) + period.mul_f64(rand::random_range(0.0..0.01))))
+        };
+        let outcome = attempt.await;
+        let pause = match outcome {
+            Ok(pause) => {
+                context.set_problem(PROBLEM, None);
                 retry = RETRY.first;
-                // With the jitter, one of the machines that share a destination goes first.
-                period.saturating_sub(age(last)) + period.mul_f64(rand::random_range(0.0..0.01))
+                pause
             }
             Err(error) => {
                 tracing::error!("a scheduled backup failed: {error:#}");
                 context.set_problem(
-                    "backup",
+                    PROBLEM,
                     Some(format!("a scheduled backup failed: {error:#}; try it with balsa backup")),
                 );
-                let pause = retry.min(period);
+                let pause = retry.min(period.unwrap_or(retry));
                 retry = RETRY.after(retry);
-                pause
+                Some(pause)
             }
         };
-        tokio::time::sleep(pause.clamp(SHORTEST_PERIOD, LONGEST_PAUSE)).await;
+        let has_changed = async {
+            drop(report.wait_for(|report| running_version(report) != version).await);
+        };
+        match pause {
+            Some(pause) => drop(timeout(pause.clamp(SHORTEST_PERIOD, LONGEST_PAUSE), has_changed).await),
+            None => has_changed.await,
+        }
     }
 }
 
+/// The version of the cluster's settings that the machine runs with. `None` until its components serve.
+fn running_version(report: &Report) -> Option<u64> {
+    report.config.as_ref()?.version
+}
+
+fn announce_policy(context: &DutyContext) -> Result<Policy> {
+    let policy = Policy::in_force(&context.settings.state, &SharedConfig::load(&context.settings.layout)?)?;
+    context.change_report(|report| {
+        report.backup_period_seconds = policy.period().map(|period| period.as_secs());
+        report.encrypts_backups = Some(policy.recipients.encrypts());
+    });
+    Ok(policy)
+}
+
 /// Takes a backup if one is due, and returns the time of the last good one. `good` has been checked already.
-async fn round(context: &DutyContext, period: Duration, good: &mut Option<Name>) -> Result<Timestamp> {
+async fn round(
+    context: &DutyContext,
+    policy: &Policy,
+    period: Duration,
+    good: &mut Option<Name>,
+) -> Result<Timestamp> {
     let layout = &context.settings.layout;
     let state = State::load(layout)?;
-    let destination = Location::for_writing(&state).destination(layout)?;
-    let recipients = state.backup.recipients.parse()?;
+    let destination = policy.location.for_writing(&state.cluster).destination(layout)?;
+    let recipients = policy.recipients.parse()?;
     // A file from a clock that ran ahead must not suspend the schedule.
     let counts = |name: &Name| {
         name.cluster == state.cluster.id
@@ -114,11 +154,11 @@ async fn round(context: &DutyContext, period: Duration, good: &mut Option<Name>)
     }
     // A member without a majority may be stale, and its backups would displace better ones.
     let (member, _) = StoreClient::new(layout, &state).connect().await?;
-    let (name, backup) = take(layout, member, &destination, recipients, state.backup.content).await?;
+    let (name, backup) = take(layout, member, &destination, recipients, policy.content).await?;
     tracing::info!(location = backup.location, revision = backup.revision, "a backup was taken");
     *good = Some(name.clone());
     let files: Vec<String> = destination.list().await?.into_iter().map(|entry| entry.name).collect();
-    for file in state.backup.retention().expired(&files, &name, &Unverified::load(layout)?) {
+    for file in policy.retention().expired(&files, &name, &Unverified::load(layout)?) {
         // A file that is locked must not keep the others, and the backup itself has succeeded.
         if let Err(error) = destination.delete(&file).await {
             tracing::warn!("an expired backup stays: {error:#}");

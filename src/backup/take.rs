@@ -38,7 +38,8 @@ pub async fn take(
 ) -> Result<(Name, LastBackup)> {
     let state = State::load(layout)?;
     let name = Name { is_encrypted: !recipients.is_empty(), ..Name::now(&state.cluster.id) };
-    let manifest = Manifest::of(&state, name.time);
+    let public_keys = recipients.iter().map(ToString::to_string).collect();
+    let manifest = Manifest { recipients: public_keys, ..Manifest::of(&state, name.time) };
     let keys = FilesLock::acquire(layout).and_then(|_lock| read_keys(layout))?;
     let scratch = layout.data_dir.clone();
     let snapshot = snapshot(member, &scratch, content).await.context("take a snapshot of the store")?;

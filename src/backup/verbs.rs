@@ -12,7 +12,8 @@ use super::destination::Destination;
 use super::limits::STORE_STATUS;
 use super::take::take;
 use crate::cli::table::size;
-use crate::cluster::machines::backup_policy::{Content, Location, Recipients};
+use crate::cluster::machines::backup_policy::{Content, Location, Policy, Recipients};
+use crate::cluster::machines::shared_config::SharedConfig;
 use crate::cluster::machines::{Admin, State, StoreClient};
 use crate::host::layout::Layout;
 use crate::host::presence;
@@ -52,9 +53,13 @@ enum Verb {
 pub async fn run(args: Args) -> Result<()> {
     let layout = Layout::under(&args.data_dir)?;
     // Backups must stay reachable from a machine whose own files are damaged.
-    let state = State::find(&layout).inspect_err(|error| eprintln!("warning: {error:#}")).ok().flatten();
-    let location =
-        args.location.or(&state.as_ref().map(|state| state.backup.location.clone()).unwrap_or_default());
+    let warn = |error: &anyhow::Error| eprintln!("warning: {error:#}");
+    let state = State::find(&layout).inspect_err(warn).ok().flatten();
+    let saved = state.as_ref().map(|state| {
+        let policy = SharedConfig::load(&layout).and_then(|shared| Policy::in_force(state, &shared));
+        policy.inspect_err(warn).unwrap_or_else(|_| state.backup.clone())
+    });
+    let location = args.location.or(&saved.unwrap_or_default().location);
     ensure!(
         args.verb.is_none() || args.recipients.backup_recipient.is_none(),
         "--backup-recipient is for taking a backup: leave it out; balsa backup check takes --identity"
@@ -90,8 +95,9 @@ async fn take_now(
     content: Content,
 ) -> Result<()> {
     let Admin { store, state, .. } = Admin::open(&layout.data_dir)?;
-    let destination = location.or(&Location::for_writing(&state)).destination(layout)?;
-    let recipients = recipients.or(&state.backup.recipients).parse()?;
+    let policy = Policy::in_force(&state, &SharedConfig::load(layout)?)?;
+    let destination = location.or(&policy.location.for_writing(&state.cluster)).destination(layout)?;
+    let recipients = recipients.or(&policy.recipients).parse()?;
     ensure!(
         presence::exists(&layout.machine_file())?,
         "this cluster has no id yet: start balsa up of this release once"
@@ -109,8 +115,7 @@ async fn take_now(
             store.channel(url)?
         }
     };
-    let (_, backup) =
-        take(layout, member, &destination, recipients, content.or(state.backup.content)).await?;
+    let (_, backup) = take(layout, member, &destination, recipients, content.or(policy.content)).await?;
     println!("saved and checked {} (revision {}, {})", backup.location, backup.revision, size(backup.bytes));
     Ok(())
 }

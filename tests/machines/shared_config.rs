@@ -4,6 +4,7 @@ use std::fs;
 
 use anyhow::{Context, Result, ensure};
 
+use crate::backup::{COMPLETE, age_key, back_up, printed_line};
 use crate::harness::{self, Machine, Site, says, until};
 
 const READ_SECRET: &str = "get secret early -o go-template={{.data.word|base64decode}}";
@@ -38,6 +39,54 @@ fn settings_and_keys_reach_every_machine() -> Result<()> {
         );
         says(&m1.kubectl(READ_SECRET)?, "swordfish")?;
         change_a_restored_copy(site, &m1)
+    })
+}
+
+#[test]
+fn a_hardened_cluster_grows_and_recovers_without_a_backup_in_clear() -> Result<()> {
+    harness::run(|site| {
+        let (m1, folder) = (site.machine("m1")?, site.scratch().join("backups"));
+        let ((key, public), place) = (age_key(&m1)?, folder.display());
+        m1.start(&format!("up --backup-recipient={public} --backup-dir={place}"))?;
+        let with_old_ca = back_up(&m1, "")?;
+        says(&m1.balsa_fails("config set apiserver.authorization-mode=RBAC")?, "list both")?;
+        m1.balsa("config set apiserver.anonymous-auth=false tls-san=first.example")?;
+        m1.balsa("certs replace-ca start")?;
+        m1.balsa("certs replace-ca finish")?;
+
+        let m2 = site.join("m2", &m1, "--control-plane")?;
+        says(&back_up(&m2, "")?, ".age")?;
+        let is_named =
+            |name: &str| m2.kubectl(&format!("--tls-server-name={name} get --raw=/readyz")).is_ok();
+        ensure!(is_named("first.example"), "the new control plane lacks the name");
+        m1.balsa("config unset tls-san")?;
+        ensure!(is_named("kubernetes") && !is_named("first.example"), "the name has stayed");
+        m2.restart("up --backup-recipient=")?;
+        until("status warns", || says(&m1.balsa("status")?, "encrypted on m1, but not on m2"))?;
+
+        says(&m1.balsa_fails("config set backup-dir=gs://bucket")?, "nothing was changed")?;
+        let logged = m2.log().len();
+        m1.balsa(&format!("config set backup-recipient={public} backup-every=1d backup-dir={place}/held"))?;
+        until("the schedule runs", || says(&m2.balsa("backup list")?, "/held/"))?;
+        ensure!(!m2.log()[logged..].contains("restarting"), "a backup setting has restarted a machine");
+        let x1 = site.join("x1", &m1, "--witness")?;
+        let with_new_ca = back_up(&m2, "")?;
+
+        m1.kill().and(m2.kill()).and(x1.kill())?;
+        let recover = |file: &str| format!("recover --identity {key} --keys-from {file}");
+        says(&x1.balsa_fails(&recover(&with_old_ca))?, "--revert-ca")?;
+        ensure!(x1.stores_set_aside()? == 0, "a refused command has moved the store");
+        x1.start(&format!("{} --take-over", recover(&with_new_ca)))?;
+        x1.wait_for_log(COMPLETE)?;
+        let line = printed_line(&x1, "m2")?;
+        says(&m2.balsa_fails(&format!("{line} --backup-recipient="))?, "the cluster holds another value")?;
+        m2.start(&line)?;
+        for machine in [&x1, &m2] {
+            says(&back_up(machine, "")?, "/held/")?;
+        }
+        let files = x1.balsa("backup list")?;
+        ensure!(files.lines().all(|line| line.ends_with(".age")), "{files}");
+        Ok(())
     })
 }
 

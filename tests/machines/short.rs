@@ -5,7 +5,7 @@ use std::fs;
 use anyhow::{Result, ensure};
 use balsa_lab::Network;
 
-use crate::backup::back_up;
+use crate::backup::{age_key, back_up};
 use crate::harness::{self, API_ONLY, says, until};
 use crate::upgrade::{build, runs};
 
@@ -24,14 +24,15 @@ fn a_backup_is_restored() -> Result<()> {
         let m1 = site.machine("m1")?;
         m1.start(API_ONLY)?;
         m1.write("before")?;
-        let file = back_up(&m1, "")?;
+        let (key, public) = age_key(&m1)?;
+        let file = back_up(&m1, &format!("--backup-recipient={public}"))?;
         m1.write("after")?;
         m1.stop()?;
-        m1.killed_at_every_step(&format!("restore --no-start {file}"))?;
+        m1.killed_at_every_step(&format!("restore --no-start {file} --identity {key}"))?;
         m1.start(API_ONLY)?;
         let maps = until("the list", || m1.kubectl("get configmaps -o name"))?;
         ensure!(maps.contains("before") && !maps.contains("after"), "{maps}");
-        Ok(())
+        says(&back_up(&m1, "")?, ".age")
     })
 }
 
@@ -39,6 +40,7 @@ fn a_backup_is_restored() -> Result<()> {
 fn a_member_is_replaced_and_a_survivor_recovers() -> Result<()> {
     harness::run(|site| {
         let m1 = site.machine("m1")?;
+        m1.configure("apiserver-arg: [anonymous-auth=false]")?;
         m1.start(API_ONLY)?;
         let lost = site.join("s1", &m1, "--store-only")?;
         let witness = site.join("x1", &m1, "--witness")?;
@@ -80,7 +82,8 @@ fn certificates_settings_and_keys_change() -> Result<()> {
         m1.balsa("certs replace-ca finish")?;
         ensure!(read("ca.key")? != ca, "the CA has stayed");
 
-        m1.balsa("config set apiserver.service-node-port-range=20000-20100")?;
+        m1.balsa("config set apiserver.service-node-port-range=20000-20100 tls-san=api.example")?;
+        m1.kubectl("--tls-server-name=api.example get --raw=/readyz")?;
         m1.kubectl("create service nodeport low --tcp=80 --node-port=20001 --dry-run=server")?;
         let without_key = back_up(&m1, "")?;
         says(&m1.balsa("secrets-encrypt enable")?, "Secrets are encrypted")?;

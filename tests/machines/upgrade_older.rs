@@ -15,6 +15,7 @@ use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
 use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
 use tokio::sync::watch;
 
+use crate::backup::{age_key, back_up};
 use crate::harness::{self, PATIENCE, Site, says, until};
 use crate::upgrade::{build, holds_level, runs, under_writes};
 
@@ -123,6 +124,40 @@ fn control_planes_go_one_by_one_while_a_worker_stays_behind() -> Result<()> {
         m2.kubectl("exec deployment/hello -- true")?;
         ensure!(w1.containers()?.is_superset(&before), "the upgrade ended containers");
         Ok(())
+    })
+}
+
+#[test]
+fn no_setting_reaches_a_program_that_would_ignore_it() -> Result<()> {
+    harness::run(|site| {
+        let (old, new) = (&older(site)?, &build(site, "newer")?);
+        let (m1, m2) = (&site.machine("m1")?, &site.machine("m2")?);
+        m1.set_program(old);
+        let holds_backup_settings = m1.balsa("config get backup-every --help").is_ok();
+        m1.start(&format!("up --backup-recipient={}", age_key(m1)?.1))?;
+        m2.set_program(new);
+        m2.start(&m1.join_line("--control-plane")?)?;
+        m2.balsa("config set tls-san=api.example")?;
+        m1.kubectl("--tls-server-name=api.example get --raw=/readyz")?;
+        let schedule = "config set backup-every=1d";
+        if !holds_backup_settings {
+            says(&m2.balsa_fails(schedule)?, "m1 runs an earlier release")?;
+        }
+
+        m1.set_program(new);
+        m1.balsa("upgrade")?;
+        m2.balsa(schedule)?;
+        says(&back_up(m1, "")?, ".age")?;
+        if !holds_backup_settings {
+            for line in ["upgrade --back", "upgrade --all --back"] {
+                says(&m1.balsa_fails(line)?, "balsa config unset backup-every")?;
+            }
+            m2.balsa("config unset backup-every")?;
+        }
+        m1.balsa("upgrade --all --back")?;
+        runs(m1, old)?;
+        m1.set_program(old);
+        says(&back_up(m1, "")?, ".age")
     })
 }
 

@@ -5,6 +5,7 @@
 #[cfg(test)]
 mod age_test;
 
+use std::fmt;
 use std::io::{BufRead, Write};
 use std::str::FromStr;
 
@@ -37,6 +38,12 @@ impl FromStr for Recipient {
     }
 }
 
+impl fmt::Display for Recipient {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(&self.0, out)
+    }
+}
+
 /// A point of low order gives the shared secret zero with every private key, and `age` panics on that.
 fn yields_a_secret(public_key: &str) -> bool {
     let point = bech32::decode(public_key).ok().and_then(|(_, bytes)| bytes.try_into().ok());
@@ -60,6 +67,12 @@ impl FromStr for Secret {
         let identities: Vec<_> = parsed.collect::<Result<_>>()?;
         ensure!(!identities.is_empty(), "it holds no key: give the file that age-keygen wrote");
         Ok(Self(identities))
+    }
+}
+
+impl Secret {
+    pub fn public_keys(&self) -> Vec<String> {
+        self.0.iter().map(|identity| identity.to_public().to_string()).collect()
     }
 }
 

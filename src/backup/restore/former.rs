@@ -8,9 +8,10 @@ use balsa_apiserver::pki::write_private;
 use serde::{Deserialize, Serialize};
 
 use crate::backup;
-use crate::backup::archive::Files;
+use crate::backup::archive::{self, Files};
 use crate::cluster::machines::leaves::Ca;
 use crate::cluster::machines::restore_stage::marker;
+use crate::cluster::machines::shared_config::SharedConfig;
 use crate::cluster::machines::{ClusterSettings, State};
 use crate::host::layout::Layout;
 use crate::host::presence;
@@ -37,6 +38,12 @@ impl Former {
 
     pub fn write_marker(&self, layout: &Layout) -> Result<()> {
         Ok(write_private(&marker(layout), &serde_json::to_string(self)?)?)
+    }
+
+    /// The cluster's settings as a member last had them. A damaged copy counts as a missing one.
+    pub fn settings(&self) -> SharedConfig {
+        let keys = self.membership().and(self.keys.as_ref());
+        keys.and_then(|keys| archive::settings_in(keys).ok()).unwrap_or_default()
     }
 
     /// The state of a machine that still belonged to its cluster.

@@ -15,6 +15,7 @@ mod plan;
 mod readable;
 pub mod recover;
 mod rehearsal;
+mod replaced_ca;
 mod salvage;
 mod sandbox;
 
@@ -25,6 +26,7 @@ use anyhow::{Context, Result, ensure};
 
 use crate::backup::archive::Checked;
 use crate::backup::{Destination, IdentityFile};
+use crate::cluster::machines::backup_policy::Policy;
 use crate::cluster::settings;
 use crate::host::layout::Layout;
 use crate::host::lock::{self, DataDirLock};
@@ -84,8 +86,8 @@ async fn read_backup(
     up: &settings::Args,
     former: &Former,
 ) -> Result<Checked> {
-    let saved = former.state.as_ref().map(|state| state.backup.location.clone()).unwrap_or_default();
-    let endpoint = up.backup.location.or(&saved).backup_s3_endpoint;
+    let saved = former.state.as_ref().and_then(|state| Policy::in_force(state, &former.settings()).ok());
+    let endpoint = up.backup.location.or(&saved.unwrap_or_default().location).backup_s3_endpoint;
     let (destination, name) = Destination::of_file(file, endpoint.as_deref())?;
     destination.read(name, identity.read().await?, &up.data_dir).await
 }
@@ -106,8 +108,12 @@ fn carry_out(plan: &Plan) -> Result<()> {
             "this machine is a spare: it claims no floating address and keeps its backups locally until it is started with --take-over"
         );
     }
-    if state.backup.period().is_none() {
-        println!("this machine takes no backups until it is started with --backup-every");
+    if plan.policy.recipients.encrypts() {
+        let keys = plan.policy.recipients.backup_recipient.as_deref().unwrap_or_default();
+        println!("new backups are encrypted to {}", keys.join(", "));
+    }
+    if plan.policy.period().is_none() {
+        println!("this machine takes no backups until you run balsa config set backup-every=DURATION");
     }
     Ok(())
 }
@@ -125,7 +131,7 @@ fn as_up(words: impl Iterator<Item = OsString>, file: Option<&str>) -> Vec<OsStr
         match text.split('=').next() {
             Some("--identity" | "--keys-from") if text.contains('=') => {}
             Some("--identity" | "--keys-from") => drop(words.next()),
-            Some("--drop-unreadable") => {}
+            Some("--drop-unreadable" | "--revert-ca") => {}
             _ if Some(&*text) == file => {}
             _ => kept.push(word),
         }
@@ -137,7 +143,7 @@ fn as_up(words: impl Iterator<Item = OsString>, file: Option<&str>) -> Vec<OsStr
 mod tests {
     #[test]
     fn the_start_after_a_restore_gets_only_the_flags_of_up() {
-        let line = "balsa restore f --identity k --drop-unreadable --keys-from=b --node-name m1";
+        let line = "balsa restore f --identity k --drop-unreadable --revert-ca --keys-from=b --node-name m1";
         assert_eq!(super::as_up(line.split(' ').map(Into::into), Some("f")), ["up", "--node-name", "m1"]);
     }
 }

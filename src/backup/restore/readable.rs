@@ -14,9 +14,8 @@ use bytes::Bytes;
 use prost::Message;
 use serde_json::Value;
 
-use crate::backup::archive::Files;
+use crate::backup::archive::{self, Files};
 use crate::cluster::machines::keyring::FLAG;
-use crate::cluster::machines::shared_config::{self, SharedConfig};
 use crate::cluster::settings::Settings;
 use crate::host::part::Part;
 
@@ -95,8 +94,7 @@ fn label(provider: &[u8], name: &[u8]) -> String {
 
 /// The keys that the API server gets at its start. The cluster's keyring wins over a file of the operator.
 fn known_keys(keys: &Files, settings: &Settings) -> Result<BTreeSet<String>> {
-    let shared = keys.get(shared_config::FILE).map(|json| serde_json::from_slice::<SharedConfig>(json));
-    let shared = shared.transpose().context(shared_config::FILE)?.unwrap_or_default();
+    let shared = archive::settings_in(keys)?;
     if shared.keyring.is_in_use() {
         return Ok(shared.keyring.keys.iter().map(|key| label(b"secretbox", key.name.as_bytes())).collect());
     }
@@ -136,7 +134,7 @@ mod tests {
     use tempfile::NamedTempFile;
 
     use super::*;
-    use crate::cluster::machines::State;
+    use crate::cluster::machines::{State, shared_config};
     use crate::host::layout::Layout;
     use crate::machine::up::flags;
 

@@ -61,8 +61,9 @@ pub async fn run(args: Args) -> Result<()> {
         false => check_and_salvage(&layout, &state).await?,
     };
     former.is_salvaged = true;
-    let files = keys(&args, &former, &state, &layout).await?;
-    let backup = Checked { manifest: Some(Manifest::of(&state, Timestamp::now())), files, ..snapshot };
+    let (files, recipients) = keys(&args, &former, &state, &layout).await?;
+    let backup =
+        Checked { manifest: Some(Manifest::of(&state, Timestamp::now())), files, recipients, ..snapshot };
     carry_out(&Plan::make(backup, former, args.up, layout.clone(), args.loss)?)?;
     tokio::fs::remove_file(layout.recovered_file()).await?;
     become_up(None)
@@ -126,9 +127,10 @@ fn read_snapshot(layout: &Layout) -> Result<Checked> {
     archive::read(&file, None, &layout.data_dir).with_context(|| format!("read {}", file.display()))
 }
 
-async fn keys(args: &Args, former: &Former, state: &State, layout: &Layout) -> Result<Files> {
+/// Also returns the recipients of the backup that the keys come from.
+async fn keys(args: &Args, former: &Former, state: &State, layout: &Layout) -> Result<(Files, Vec<String>)> {
     let Some(file) = &args.keys_from else {
-        return former.keys.clone().with_context(|| {
+        return former.keys.clone().map(|own| (own, Vec::new())).with_context(|| {
             format!(
                 "this machine lacks the cluster's keys, so its data was only saved in {}: give that file to balsa restore on a control plane, or repeat with --keys-from BACKUP",
                 layout.recovered_file().display()
@@ -140,10 +142,11 @@ async fn keys(args: &Args, former: &Former, state: &State, layout: &Layout) -> R
         backup.manifest.is_some_and(|manifest| manifest.cluster.id == state.cluster.id),
         "{file} does not hold the keys of this cluster: give a file that balsa backup wrote in it"
     );
-    match &former.keys {
-        Some(own) => with_keyring_of(own.clone(), &backup.files),
-        None => Ok(backup.files),
-    }
+    let files = match &former.keys {
+        Some(own) => with_keyring_of(own.clone(), &backup.files)?,
+        None => backup.files,
+    };
+    Ok((files, backup.recipients))
 }
 
 /// The machine's own keys and settings may be newer, so the backup only adds encryption keys.

@@ -1,4 +1,6 @@
 //! The backup flags. A machine remembers each until it is given again; an empty value clears it.
+//!
+//! A flag that the cluster holds wins, and does not replace the remembered one.
 
 use std::num::NonZeroUsize;
 use std::time::Duration;
@@ -51,8 +53,8 @@ pub struct Content {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, clap::Args)]
 #[serde(default)]
 pub struct Recipients {
-    /// Encrypt backups to these public age keys (age1...). Default: the last value that this machine started with. An empty
-    /// value turns encryption off.
+    /// Encrypt backups to these public age keys (age1...). Default: the value in `balsa config get`. An empty value turns
+    /// encryption off.
     #[arg(long, value_name = "KEYS", value_delimiter = ',')]
     pub backup_recipient: Option<Vec<String>>,
 }

@@ -61,7 +61,12 @@ pub fn sign_own(layout: &Layout) -> Result<()> {
     Pki::ensure_with_lifetime(&layout.pki_dir(), &options, state.cluster.certificate_lifetime)?;
     Authority::ensure(&layout.certificate(Ca::Store.stem()), &layout.key(Ca::Store.stem()), "etcd-ca")?;
     for leaf in leaves_of(&state) {
-        leaf.authority(layout, &state.cluster)?.ensure_leaf(&layout.pki_dir(), leaf.stem, &leaf.usage)?;
+        let authority = leaf.authority(layout, &state.cluster)?;
+        let pem = authority.ensure_leaf(&layout.pki_dir(), leaf.stem, &leaf.usage)?.cert_pem;
+        let chain = leaf.with_chain(&pem, &authority);
+        if chain != pem {
+            pki::write_public(&layout.certificate(leaf.stem), &chain)?;
+        }
     }
     Ok(())
 }

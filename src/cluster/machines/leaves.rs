@@ -8,6 +8,8 @@ use crate::host::layout::Layout;
 
 /// Every apiserver has this name and no other machine gets it, so it proves an apiserver at any address.
 pub const APISERVER_NAME: &str = "kubernetes";
+/// The stem of the API server's serving certificate.
+const SERVING: &str = "apiserver";
 pub const CLOUD_COMPONENT: &str = "cloud-controller-manager";
 /// The stem of the chaos controller's certificate. It has all rights, since an expectation can name any resource.
 pub const CHAOS: &str = "chaos";
@@ -71,7 +73,18 @@ impl Leaf {
     }
 
     pub fn sign(&self, layout: &Layout, cluster: &ClusterSettings, request: &str) -> Result<String> {
-        Ok(self.authority(layout, cluster)?.sign(request, &self.usage)?)
+        let authority = self.authority(layout, cluster)?;
+        Ok(self.with_chain(&authority.sign(request, &self.usage)?, &authority))
+    }
+
+    /// The API server sends its CA in the handshake, where a joining machine finds it without anonymous access.
+    pub fn with_chain(&self, pem: &str, authority: &Authority) -> String {
+        let signer = &authority.signer().pem;
+        if self.stem == SERVING && !pem.contains(signer) {
+            format!("{}\n{signer}", pem.trim_end())
+        } else {
+            pem.to_owned()
+        }
     }
 }
 
@@ -123,7 +136,7 @@ pub fn apiserver_options(name: &str, place: &Place, cluster: &ClusterSettings) -
 
 fn control_plane(sans: Vec<String>) -> [Leaf; 8] {
     [
-        leaf("apiserver", Ca::Cluster, Usage::Server { common_name: "kube-apiserver".to_owned(), sans }),
+        leaf(SERVING, Ca::Cluster, Usage::Server { common_name: "kube-apiserver".to_owned(), sans }),
         leaf("apiserver-kubelet-client", Ca::Cluster, client("kube-apiserver-kubelet-client", None)),
         leaf("apiserver-etcd-client", Ca::Store, client("kube-apiserver-etcd-client", None)),
         leaf(FRONT_PROXY_CLIENT, Ca::FrontProxy, client(FRONT_PROXY_CLIENT, None)),

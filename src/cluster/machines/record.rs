@@ -44,6 +44,12 @@ pub struct Report {
     pub last_backup: Option<LastBackup>,
     /// `None` on a machine without a backup schedule.
     pub backup_period_seconds: Option<u64>,
+    /// Whether a control plane has backup recipients. Earlier releases do not say.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub encrypts_backups: Option<bool>,
+    /// The settings of `balsa config` that a control plane follows. Earlier releases do not say.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub known_settings: Vec<String>,
     /// One sentence with cause and remedy, by the name of the duty that found it.
     pub problems: BTreeMap<String, String>,
     pub certificates: super::inventory::Inventory,

@@ -32,7 +32,8 @@ pub struct SharedConfig {
     pub version: u64,
     /// Fields of [`ClusterSettings`].
     pub fields: Map<String, Value>,
-    /// Flags of components, by names such as `apiserver.event-ttl`.
+    /// Flags of components, by names such as `apiserver.event-ttl`, and backup flags, such as `backup-every`.
+    /// Earlier releases keep and pass on the entries that they do not know.
     pub flags: BTreeMap<String, String>,
     pub keyring: Keyring,
 }
@@ -139,6 +140,11 @@ impl SharedConfig {
             .map(|field| (field.clone(), values.remove(field).unwrap_or_default()))
             .collect();
         Self { fields, ..self }.with_next_version()
+    }
+
+    /// The names and values of the backup flags.
+    pub fn backup_flags(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.flags.iter().filter(|(name, _)| name.starts_with("backup-"))
     }
 
     /// The names and values of a component's flags.

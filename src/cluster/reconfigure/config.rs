@@ -2,15 +2,18 @@
 
 use std::path::PathBuf;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 
 use super::edit::{self, Edit};
+use super::needs;
 use super::rollout::Rollout;
 use crate::cli::table;
 use crate::cluster::certs::Wait;
 use crate::cluster::certs::order::Dispatcher;
-use crate::cluster::machines::State;
+use crate::cluster::machines::backup_policy::Policy;
+use crate::cluster::machines::cert_order::Task;
 use crate::cluster::machines::shared_config::SharedConfig;
+use crate::cluster::machines::{Record, State};
 use crate::cluster::operation_lock::ClusterLock;
 use crate::cluster::settings::shared;
 use crate::host::layout::Layout;
@@ -74,13 +77,18 @@ pub async fn run(args: Args) -> Result<()> {
 fn show(layout: &Layout, name: Option<&str>) -> Result<()> {
     let (state, config) = (State::load(layout)?, SharedConfig::load(layout)?);
     let mut values = shared::values(&config.applied_to(&state.cluster)?);
-    values.extend(config.flags);
+    if state.identity.role.is_control_plane() {
+        values.extend(Policy::names().into_iter().map(|name| (name, String::new())));
+        values.extend(shared::backup_values(&state.backup));
+    }
+    values.extend(config.flags.clone());
     if let Some(name) = name {
         println!("{}", values.remove(name).unwrap_or_default());
         return Ok(());
     }
     let rows = values.into_iter().map(|(name, value)| {
-        let is_held = edit::field(&name).is_none_or(|field| config.fields.contains_key(field));
+        let is_held = config.flags.contains_key(&name)
+            || edit::field(&name).is_some_and(|field| config.fields.contains_key(field));
         [name, if is_held { "cluster" } else { "machine" }.to_owned(), value]
     });
     print!("{}", table::render(["NAME", "HELD BY", "VALUE"], rows));
@@ -94,13 +102,36 @@ async fn change(dispatcher: &Dispatcher, edits: &[Edit]) -> Result<()> {
     ClusterLock::hold(&admin.store, "balsa config", async |lock| {
         let mut rollout = Rollout::begin(dispatcher, lock).await?;
         let next = edit::apply(edits, rollout.config.clone(), &admin.state)?;
+        check_releases(edits, &rollout.control_planes)?;
+        let cluster = &admin.state.cluster;
+        needs::check_serving_names(cluster, &next.applied_to(cluster)?, &dispatcher.machines().await?)?;
         check_new_vip(&rollout.config, &next, &admin.state)?;
         rollout.advance(next).await?;
+        // A start adds names to a certificate, but only a renewal removes them.
+        if edits.iter().any(|edit| edit.name == shared::TLS_SAN) {
+            for record in &rollout.control_planes {
+                dispatcher.change(&record.identity.name, Task::Renew, "renews").await?;
+            }
+        }
         rollout.reach_other_machines().await?;
         println!("the settings are in effect");
         Ok(())
     })
     .await
+}
+
+/// An earlier release would store a setting that it does not know, and ignore it.
+fn check_releases(edits: &[Edit], control_planes: &[Record]) -> Result<()> {
+    for Edit { name, .. } in edits.iter().filter(|edit| edit.value.is_some()) {
+        for Record { identity, report, .. } in control_planes {
+            ensure!(
+                shared::is_known(name, &report.known_settings),
+                "{} runs an earlier release, which would ignore {name}: run balsa upgrade --all first",
+                identity.name
+            );
+        }
+    }
+    Ok(())
 }
 
 fn check_new_vip(old: &SharedConfig, new: &SharedConfig, state: &State) -> Result<()> {
@@ -118,4 +149,28 @@ fn change_here(layout: &Layout, edits: &[Edit]) -> Result<()> {
         "only this machine's copy is changed: start it, then repeat the command on a control plane without --local"
     );
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_setting_waits_for_the_control_plane_that_would_ignore_it() {
+        let State { identity, place, .. } = State::first("m1");
+        let earlier = Record::new(identity, place);
+        let mut upgraded = earlier.clone();
+        upgraded.report.known_settings = shared::names();
+        for (edit, record, passes) in [
+            (Edit::set("backup-every=1h"), &upgraded, true),
+            (Edit::set("backup-every=1h"), &earlier, false),
+            (Edit::unset("backup-every"), &earlier, true),
+            (Edit::set("tls-san=api.example"), &earlier, true),
+            (Edit::set("apiserver.event-ttl=1h"), &earlier, true),
+        ] {
+            let edit = edit.unwrap();
+            let outcome = check_releases(std::slice::from_ref(&edit), std::slice::from_ref(record));
+            assert_eq!(outcome.is_ok(), passes, "{}", edit.name);
+        }
+    }
 }

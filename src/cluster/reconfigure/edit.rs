@@ -3,6 +3,8 @@
 use anyhow::{Context, Result, bail, ensure};
 use balsa_apiserver::pki;
 
+use super::needs;
+use crate::cluster::machines::backup_policy::Policy;
 use crate::cluster::machines::shared_config::{SharedConfig, fields_of};
 use crate::cluster::machines::{ClusterSettings, State, keyring};
 use crate::cluster::settings::shared::{self, FIELDS, PARTS};
@@ -27,9 +29,9 @@ const RESERVED: &[&str] = &[
 
 #[derive(Clone)]
 pub struct Edit {
-    name: String,
+    pub name: String,
     /// `None` returns to the default.
-    value: Option<String>,
+    pub value: Option<String>,
 }
 
 impl Edit {
@@ -50,7 +52,9 @@ pub fn apply(edits: &[Edit], mut config: SharedConfig, state: &State) -> Result<
     for Edit { name, value } in edits {
         let Some(field) = field(name) else {
             config.flags.remove(name);
-            config.flags.extend(value.clone().map(|value| (name.clone(), value)));
+            if let Some(value) = value {
+                config.flags.insert(name.clone(), checked_flag(name, value, &state.cluster)?);
+            }
             continue;
         };
         let mut state = State { cluster: config.applied_to(&state.cluster)?, ..state.clone() };
@@ -60,6 +64,9 @@ pub fn apply(edits: &[Edit], mut config: SharedConfig, state: &State) -> Result<
         }
         config.fields.insert(field.to_owned(), fields_of(&state.cluster).remove(field).unwrap_or_default());
     }
+    if edits.iter().any(|edit| edit.value.is_some() && edit.name.starts_with("backup-keep")) {
+        Policy::in_force(state, &config)?.check_schedule()?;
+    }
     ensure!(
         serde_json::to_vec(&config)?.len() <= SETTINGS_BYTES,
         "the settings would exceed {SETTINGS_BYTES} bytes: give shorter values"
@@ -67,20 +74,36 @@ pub fn apply(edits: &[Edit], mut config: SharedConfig, state: &State) -> Result<
     Ok(config)
 }
 
+/// Returns the value as the cluster holds it.
+fn checked_flag(name: &String, value: &String, cluster: &ClusterSettings) -> Result<String> {
+    if !Policy::names().contains(name) {
+        return needs::check_flag(name, value, cluster).map(|()| value.clone());
+    }
+    let policy = Policy::from_flags([(name, value)])?;
+    ensure!(
+        policy.recipients.backup_recipient.is_none() || !policy.recipients.parse()?.is_empty(),
+        "give a key, or run balsa config unset {name}"
+    );
+    ensure!(
+        !policy.location.backup_s3_endpoint.as_ref().is_some_and(|url| url.contains('@')),
+        "{name}: the cluster holds no credentials: put them into /etc/balsa/environment on each control plane"
+    );
+    shared::backup_values(&policy).remove(name).context("the value cannot be stored")
+}
+
 pub fn field(name: &str) -> Option<&'static str> {
     FIELDS.iter().find(|(known, _)| *known == name).map(|(_, field)| *field)
 }
 
 pub fn checked_name(name: &str) -> Result<String> {
-    if field(name).is_some() {
+    if shared::names().iter().any(|known| known == name) {
         return Ok(name.to_owned());
     }
     let flag = PARTS.iter().find_map(|part| name.strip_prefix(&format!("{part}.")));
     let is_plain =
         |flag: &&str| flag.split('-').all(|word| !word.is_empty() && word.chars().all(char::is_alphanumeric));
     let Some(flag) = flag.filter(is_plain) else {
-        let names =
-            FIELDS.iter().map(|(name, _)| (*name).to_owned()).chain(PARTS.map(|part| format!("{part}.FLAG")));
+        let names = shared::names().into_iter().chain(PARTS.map(|part| format!("{part}.FLAG")));
         bail!("the settings that can change are {}", names.collect::<Vec<_>>().join(", "));
     };
     ensure!(
@@ -119,6 +142,20 @@ mod tests {
             ("load-balancer-range=10.1.0.0/24 !load-balancer-range", "range: ,"),
             ("apiserver.event-ttl=2h", "{apiserver.event-ttl: 2h}"),
             ("apiserver.event-ttl=2h !apiserver.event-ttl", "{}"),
+            ("tls-san=API.example,10.0.0.9", "tls-san: api.example,10.0.0.9}"),
+            ("tls-san=a !tls-san", "tls-san: }"),
+            ("tls-san=api.example:6443", "without scheme or port"),
+            ("tls-san=büro.example", "give a host name"),
+            ("backup-every=1d backup-keep=3", "{backup-every: 24h"),
+            ("backup-every=1d !backup-every", "} {}"),
+            ("backup-keep=3", "give --backup-every too"),
+            ("backup-every=1ms", "such as 30m"),
+            ("backup-history=yes", "{backup-history: true}"),
+            ("backup-dir=relative", "{backup-dir: /"),
+            ("backup-s3-endpoint=https://me:word@s3.example", "holds no credentials"),
+            ("backup-recipient=AGE-SECRET-KEY-1", "--backup-recipient"),
+            ("backup-recipient=,", "give a key"),
+            ("apiserver.authorization-mode=RBAC", "list both"),
             ("ingress", "give NAME=VALUE"),
             ("ingress=", "balsa config unset ingress"),
             ("ingress=perhaps", "invalid value 'perhaps'"),

@@ -3,5 +3,6 @@
 mod census;
 pub mod config;
 mod edit;
+mod needs;
 mod rollout;
 pub mod secrets_encrypt;

@@ -12,6 +12,7 @@ use k8s_openapi::api::core::v1::Node;
 use serde::{Deserialize, Serialize};
 
 use super::{Service, claim, conflict, refused, renew, unavailable};
+use crate::cluster::machines::backup_policy::Recipients;
 use crate::cluster::machines::certificates::{self, Files};
 use crate::cluster::machines::identity::uid_of;
 use crate::cluster::machines::leaves::Ca;
@@ -19,6 +20,7 @@ use crate::cluster::machines::protocol::Lineage;
 use crate::cluster::machines::role::choose_role;
 use crate::cluster::machines::shared_config::{SharedConfig, Terms};
 use crate::cluster::machines::{ClusterSettings, Identity, Place, Record, Role, View};
+use crate::cluster::settings::shared;
 use crate::cluster::token::stored::StoredToken;
 
 /// The names under which a control plane gets the CA, certificate and key for a foreign store.
@@ -39,6 +41,9 @@ pub struct Applicant {
     /// False from a release without `balsa config`, which also signs no uid into certificates.
     #[serde(default)]
     pub follows_config: bool,
+    /// See [`shared::is_known`].
+    #[serde(default)]
+    pub known_settings: Vec<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -54,6 +59,9 @@ pub struct Invitation {
     pub config: SharedConfig,
     /// Only for a control plane.
     pub terms: Option<Terms>,
+    /// Only for a control plane: the inviting machine's own flag, which it inherits unless it has one.
+    #[serde(default)]
+    pub recipients: Recipients,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -132,8 +140,16 @@ async fn enrol(service: &Service, token: &StoredToken, record: &Record) -> Resul
 
 async fn admit(service: &Service, user: &User, applicant: Applicant) -> Result<Admission, ApiError> {
     let id = user.name.strip_prefix("system:bootstrap:").ok_or_else(|| refused("this call needs a token"))?;
-    let Applicant { name, secret, role, place, former_cluster, former_certificate, follows_config } =
-        applicant;
+    let Applicant {
+        name,
+        secret,
+        role,
+        place,
+        former_cluster,
+        former_certificate,
+        follows_config,
+        known_settings,
+    } = applicant;
     let cluster = service.settings.state.cluster.clone();
     former_cluster.iter().try_for_each(|former| check_lineage(former, &cluster)).map_err(refused)?;
     claim::check_name(&name).map_err(refused)?;
@@ -182,12 +198,19 @@ async fn admit(service: &Service, user: &User, applicant: Applicant) -> Result<A
             "this release would ignore the cluster's encryption keys and settings: join with the release of the other control planes",
         ));
     }
+    if let Some(name) = config.flags.keys().find(|name| !shared::is_known(name, &known_settings)) {
+        return Err(refused(format!(
+            "this release would ignore the cluster's setting {name}: join with the release of the other control planes"
+        )));
+    }
     let settings = service.settings.with_shared(config.clone()).map_err(unavailable)?;
+    let recipients = Some(settings.state.backup.recipients.clone());
+    let recipients = recipients.filter(|own| role.is_control_plane() && own.encrypts()).unwrap_or_default();
     let terms = role.is_control_plane().then(|| settings.terms());
     Ok(Admission {
         token,
         record,
-        invitation: Invitation { role, cluster, is_known, was_removed, config, terms },
+        invitation: Invitation { role, cluster, is_known, was_removed, config, terms, recipients },
     })
 }
 

@@ -63,7 +63,7 @@ pub struct Args {
     pub store_peer_port: Option<u16>,
 
     /// Additional host names and IP addresses for the API server's certificate. Control planes that join inherit those of the first
-    /// machine.
+    /// machine, unless `balsa config set` names others.
     #[arg(long, value_name = "NAMES", value_delimiter = ',', help_heading = REMEMBERED)]
     pub tls_san: Option<Vec<String>>,
 

@@ -71,7 +71,7 @@ impl Settings {
         vip::check(&state)?;
         remembered::check(&layout, &state)?;
         address::settle_second(&mut state, args.node_ip.and_then(|given| given.secondary))?;
-        args.backup.apply(&layout, &mut state)?;
+        args.backup.apply(&layout, &mut state, &args.shared)?;
         let role = state.identity.role;
         ensure!(
             !args.external_store || role.is_control_plane(),

@@ -11,6 +11,7 @@ use crate::host::presence;
 
 /// The name is also the value of the label `kubernetes.io/hostname`.
 const NAME_BYTES: usize = 63;
+pub const SAN_REMEDY: &str = "give a host name or an IP address, without scheme or port";
 
 /// A doubtful value that is saved already passes, because an earlier release may have run with it.
 pub fn check(layout: &Layout, state: &State) -> Result<()> {
@@ -66,8 +67,7 @@ fn mistakes(state: &State) -> Vec<String> {
         require(port != 0, flag, "0", "give a port from 1 to 65535");
     }
     for name in place.tls_sans.iter().filter(|_| identity.role.is_control_plane()) {
-        let is_host = name.parse::<IpAddr>().is_ok() || is_dns_name(name.strip_prefix("*.").unwrap_or(name));
-        require(is_host, "tls-san", name, "give a host name or an IP address, without scheme or port");
+        require(is_san(name), "tls-san", name, SAN_REMEDY);
     }
     // A join or a restore cannot choose the domain.
     let is_domain = state.token_id.is_some() || state.restore.is_some() || is_dns_name(&cluster.domain);
@@ -86,6 +86,10 @@ fn mistakes(state: &State) -> Vec<String> {
         }
     }
     found
+}
+
+pub fn is_san(name: &str) -> bool {
+    name.parse::<IpAddr>().is_ok() || is_dns_name(name.strip_prefix("*.").unwrap_or(name))
 }
 
 /// Resolvers accept capitals, underscores and a final dot, which the names of objects cannot have.

@@ -2,15 +2,17 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, anyhow, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 use balsa_base::flags::duration;
 use clap::{Args as _, FromArgMatches};
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use super::Settings;
 use super::cluster_flags::ClusterFlags;
+use super::remembered::{SAN_REMEDY, is_san};
+use crate::cluster::machines::backup_policy::Policy;
 use crate::cluster::machines::shared_config::{self, SharedConfig, Terms, fields_of};
 use crate::cluster::machines::{ClusterSettings, State, certificates, keyring};
 use crate::host::part::Part;
@@ -31,7 +33,13 @@ pub const FIELDS: &[(&str, &str)] = &[
     ("node-load-balancer", "node_load_balancer"),
     ("pod-network", "pod_network"),
     ("runtime-config", "runtime_config"),
+    (TLS_SAN, "tls_sans"),
 ];
+/// The cluster's names are added to those of a machine's own flag.
+pub const TLS_SAN: &str = "tls-san";
+/// The settings that the releases follow which do not report theirs. This list never grows.
+const FIRST_SETTINGS: &str = "apply-manifests certificate-lifetime control-plane-endpoint control-plane-vip enable-chaos \
+    expose-metrics feature-gates ingress load-balancer-range local-storage metrics-api pod-network runtime-config tls-san";
 /// The components whose flags the cluster can hold.
 pub const PARTS: [Part; 3] = [Part::Apiserver, Part::Controllers, Part::Scheduler];
 
@@ -74,6 +82,12 @@ impl Settings {
         next.args.shared = shared;
         super::vip::check(&next.state)?;
         super::remembered::check(&next.layout, &next.state)?;
+        let location = Policy::in_force(&next.state, &next.args.shared)?.location;
+        if Policy::in_force(&self.state, &self.args.shared).is_ok_and(|old| old.location != location) {
+            location
+                .destination(&next.layout)
+                .context("the backup destination (Balsa reads /etc/balsa/environment only when it starts)")?;
+        }
         Ok(next)
     }
 
@@ -92,6 +106,11 @@ impl Settings {
         let held = values(&self.state.cluster);
         let differing = values(&wished.cluster).into_iter().filter(|(name, value)| held[name] != *value);
         let mut names: Vec<_> = differing.map(|(name, _)| format!("--{name}")).collect();
+        for (name, value) in backup_values(&self.args.backup) {
+            if self.args.shared.flags.get(&name).is_some_and(|held| *held != value) {
+                names.push(format!("--{name}"));
+            }
+        }
         for part in PARTS {
             let acting = self.extra_flags(part);
             let lost = self.own_flags(part).into_iter().filter(|flag| !acting.contains(flag));
@@ -163,8 +182,36 @@ pub fn values(cluster: &ClusterSettings) -> Terms {
         .collect()
 }
 
+/// The backup flags that are given, as they are spelled.
+pub fn backup_values(policy: &Policy) -> Terms {
+    let fields = json!(policy);
+    let spelled = |name: String| {
+        let value = fields.get(name.replace('-', "_")).filter(|value| !value.is_null())?;
+        Some((name, spell(value)))
+    };
+    Policy::names().into_iter().filter_map(spelled).collect()
+}
+
+/// The settings of `balsa config`, without the flags of components.
+pub fn names() -> Vec<String> {
+    FIELDS.iter().map(|(name, _)| (*name).to_owned()).chain(Policy::names()).collect()
+}
+
+/// Whether a control plane that has sent `known` as its [`names`] would follow the setting.
+pub fn is_known(name: &str, known: &[String]) -> bool {
+    let is_of_component = name.contains('.');
+    is_of_component || FIRST_SETTINGS.split(' ').chain(known.iter().map(String::as_str)).any(|it| it == name)
+}
+
 /// Applies one flag of the cluster, with the checks of `balsa up`.
 pub fn apply_flag(state: &mut State, name: &str, value: &str) -> Result<()> {
+    if name == TLS_SAN {
+        state.cluster.tls_sans = value.split(',').map(str::to_lowercase).collect();
+        for san in &state.cluster.tls_sans {
+            ensure!(is_san(san), "{TLS_SAN} {san:?}: {SAN_REMEDY}");
+        }
+        return Ok(());
+    }
     let command = ClusterFlags::augment_args(clap::Command::new("balsa").no_binary_name(true));
     let matches = command.try_get_matches_from([format!("--{name}={value}")]).map_err(|error| {
         anyhow!(

@@ -51,6 +51,7 @@ pub fn diagnose(facts: &Facts) -> Vec<Finding> {
     diagnosis.restore();
     if facts.is_complete {
         diagnosis.backup();
+        diagnosis.backup_encryption();
     }
     diagnosis.findings.sort_by_key(|finding| finding.severity);
     diagnosis.findings
@@ -277,7 +278,7 @@ impl Diagnosis<'_> {
     }
 
     fn backup(&mut self) {
-        let remedy = "start a control plane with --backup-every 6h --backup-dir DIR";
+        let remedy = "schedule backups: balsa config set backup-every=6h backup-dir=DIR";
         match self
             .facts
             .last_backup()
@@ -288,6 +289,20 @@ impl Diagnosis<'_> {
                 self.warn("the last backup is more than a week old", remedy)
             }
             Some(_) => {}
+        }
+    }
+
+    fn backup_encryption(&mut self) {
+        let those = |encrypts: bool| {
+            let machines = self.facts.machines.iter();
+            names(machines.filter(|it| it.encrypts_backups == Some(encrypts)).map(|machine| &machine.name))
+        };
+        let (encrypting, others) = (those(true), those(false));
+        if !encrypting.is_empty() && !others.is_empty() {
+            self.warn(
+                format!("backups are encrypted on {encrypting}, but not on {others}"),
+                "give all control planes the key: balsa config set backup-recipient=KEY",
+            );
         }
     }
 

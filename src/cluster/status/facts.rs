@@ -118,6 +118,8 @@ pub struct Machine {
     /// The certificate that ends first.
     pub certificate: Option<Certificate>,
     pub last_backup: Option<Backup>,
+    /// `None` unless it is a control plane. For an earlier release, its last backup tells.
+    pub encrypts_backups: Option<bool>,
     pub upgrade: Progress,
     /// Each has its cause and remedy.
     pub problems: Vec<String>,

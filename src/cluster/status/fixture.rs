@@ -61,6 +61,7 @@ fn healthy(name: &str, number: u8) -> (Machine, Member) {
         last_backup: role
             .is_control_plane()
             .then(|| Backup { time: hour(-3), location: "/backups/a".to_owned() }),
+        encrypts_backups: role.is_control_plane().then_some(false),
         upgrade: Progress { is_up: true, ..Progress::default() },
         problems: Vec::new(),
     };
@@ -99,6 +100,7 @@ fn apply(word: &str, machine: &mut Machine, member: &mut Member, store: &mut Sto
         "cordoned" => node.is_cordoned = true,
         "DiskPressure" => node.pressures.push(word.to_owned()),
         "expired" => machine.certificate.as_mut().unwrap().not_after = hour(-1),
+        "encrypts" => machine.encrypts_backups = Some(true),
         "no-backup" => machine.last_backup = None,
         "old-backup" => machine.last_backup.as_mut().unwrap().time = hour(-200),
         "problem" => machine.problems.push("the backup failed: free space in /backups".to_owned()),

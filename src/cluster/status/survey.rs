@@ -165,6 +165,9 @@ fn machines(
                 .last_backup
                 .clone()
                 .map(|last| Backup { time: last.time, location: last.location }),
+            encrypts_backups: report
+                .encrypts_backups
+                .or(report.last_backup.as_ref().map(|last| last.location.ends_with(".age"))),
             upgrade: report.upgrade.clone(),
             problems: report
                 .problems
@@ -197,14 +200,15 @@ pub fn node_facts(node: &core::Node) -> Node {
 
 /// Reads the files, because a machine whose certificates have ended may not run.
 fn first_to_end(layout: &Layout, state: &State) -> Option<Certificate> {
-    let leaves = certificates::leaves_of(state).into_iter().map(|leaf| leaf.stem);
-    let read = |stem: &str| {
-        let bundle = CertInfo::read_all(&certificates::read(&layout.certificate(stem)).ok()?);
-        Some(Certificate {
-            name: stem.to_owned(),
-            not_after: bundle.iter().map(|info| info.not_after).max()?,
-        })
+    let ends = |stem: &str| {
+        let pem = certificates::read(&layout.certificate(stem)).unwrap_or_default();
+        let name = stem.to_owned();
+        let certificate = move |info: CertInfo| Certificate { name: name.clone(), not_after: info.not_after };
+        CertInfo::read_all(&pem).into_iter().map(certificate)
     };
-    let stems = leaves.chain(Ca::of(state.identity.role).iter().map(|ca| ca.stem()));
-    stems.filter_map(read).min_by_key(|certificate| certificate.not_after)
+    // A leaf's file may go on with its chain. Of a bundle, the CA that lasts longest counts.
+    let leaves = certificates::leaves_of(state).into_iter().filter_map(|leaf| ends(leaf.stem).next());
+    let cas = Ca::of(state.identity.role).iter();
+    let cas = cas.filter_map(|ca| ends(ca.stem()).max_by_key(|certificate| certificate.not_after));
+    leaves.chain(cas).min_by_key(|certificate| certificate.not_after)
 }

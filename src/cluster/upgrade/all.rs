@@ -8,7 +8,7 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use jiff::Timestamp;
 
 use super::plan::{self, Goal};
-use super::{GRACE, OWN_PROGRAM, Upgrade, VERSION};
+use super::{GRACE, OWN_PROGRAM, Upgrade, VERSION, way_back};
 use crate::cluster::machines::digest::Digest;
 use crate::cluster::machines::leaves::Ca;
 use crate::cluster::machines::upgrade_order::{self, Action, Offer, Order, Progress, Terms};
@@ -87,6 +87,16 @@ impl Rollout<'_> {
     }
 
     async fn back(&self, facts: &Facts) -> Result<()> {
+        // Workers go first, and know fewer settings. A refusal must come before any of them restarts.
+        let Upgrade { layout, programs, .. } = self.upgrade;
+        if let Some(previous) = programs.selection()?.previous
+            && programs.has(&previous).await
+        {
+            let warnings = way_back::check(layout, &programs.path(&previous)).await;
+            for warning in warnings.context("nothing was changed")? {
+                eprintln!("warning: {warning}");
+            }
+        }
         let upgraded = plan::started(facts).filter(|machine| machine.upgrade.previous.is_some());
         let mut pending: Vec<_> = upgraded.map(|machine| machine.name.clone()).collect();
         if pending.is_empty() {

@@ -16,6 +16,7 @@ mod plan;
 mod programs;
 mod steps;
 pub mod transfer;
+mod way_back;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -121,6 +122,11 @@ pub async fn run(args: Args) -> Result<()> {
     if goal == Goal::Forward && upgrade.programs.selection()?.previous.is_some() {
         let command = if args.all { "balsa upgrade --all" } else { "balsa upgrade" };
         println!("to go back: {command} --back; once all is well: {command} --finish");
+    }
+    if goal == Goal::Back {
+        eprintln!(
+            "warning: features of the newer release that have no setting have ended too, such as further classes and annotations: see its changelog"
+        );
     }
     Ok(())
 }

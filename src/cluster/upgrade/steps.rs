@@ -11,9 +11,8 @@ use anyhow::{Context, Result, ensure};
 use balsa_store::membership::level_hold;
 
 use super::programs::{Programs, Selection};
-use crate::cluster::machines::State;
+use super::way_back;
 use crate::cluster::machines::digest::Digest;
-use crate::cluster::machines::shared_config::SharedConfig;
 use crate::cluster::status::survey::within;
 use crate::host::layout::Layout;
 use crate::host::presence::exists;
@@ -21,7 +20,7 @@ use crate::host::process::Process;
 use crate::host::step;
 
 /// A program prints its help at once, unless it must first be read from a slow disk.
-const TRIAL_TIMEOUT: Duration = Duration::from_secs(60);
+pub const TRIAL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// With this variable, a final `--help` asks for a trial run. A program without trial runs checks its flags and prints help.
 pub const TRIAL: &str = "BALSA_TRIAL";
@@ -117,7 +116,9 @@ pub async fn go_back(layout: &Layout, process: Option<&Process>) -> Result<Diges
         "{} is damaged: copy the previous program there",
         programs.path(&previous).display()
     );
-    check_keeps_protection(layout, &programs.path(&previous)).await?;
+    for warning in way_back::check(layout, &programs.path(&previous)).await? {
+        eprintln!("warning: {warning}");
+    }
     if let Some(process) = process {
         try_out(&programs, &previous, process).await?;
     }
@@ -130,28 +131,6 @@ pub async fn go_back(layout: &Layout, process: Option<&Process>) -> Result<Diges
     })?;
     step::reached("previous selected");
     Ok(previous)
-}
-
-/// Release 0.1, which has no `balsa config`, would start without these settings and say nothing.
-async fn check_keeps_protection(layout: &Layout, program: &Path) -> Result<()> {
-    let shared = SharedConfig::load(layout)?;
-    let recipients = State::find(layout)?.map(|state| state.backup.recipients).unwrap_or_default();
-    let loss = if shared.keyring.is_in_use() {
-        "could not read the Secrets: run balsa secrets-encrypt disable first".to_owned()
-    } else if let Some(name) = shared.flags.keys().next() {
-        format!(
-            "would ignore the setting {name}: run balsa config unset {name} first, with --local if the API is down"
-        )
-    } else if !recipients.parse()?.is_empty() {
-        "would write unencrypted backups: to accept that, stop balsa and run balsa up --no-start --backup-recipient= first".to_owned()
-    } else {
-        return Ok(());
-    };
-    let mut command = tokio::process::Command::new(program);
-    let output =
-        within(TRIAL_TIMEOUT, command.args(["config", "--help"]).kill_on_drop(true).output()).await?;
-    ensure!(output.status.success(), "the previous release {loss}");
-    Ok(())
 }
 
 pub fn finish(layout: &Layout) -> Result<()> {
@@ -174,29 +153,6 @@ pub fn hold_level(layout: &Layout) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[tokio::test]
-    async fn the_way_back_drops_no_protection_silently() -> Result<()> {
-        let folder = tempfile::tempdir()?;
-        let layout = &Layout { data_dir: folder.path().into() };
-        let check =
-            async |program: &str| format!("{:?}", check_keeps_protection(layout, program.as_ref()).await);
-        let (mut state, mut shared) = (State::first("m1"), SharedConfig::default());
-        assert_eq!(check("false").await, "Ok(())");
-
-        let key = "age130r6fsl8vzhhsk4u2e22ry26ds33f3q9d6ck3ycqgehprfhk6fuskk9y9v";
-        state.backup.recipients.backup_recipient = Some(vec![key.into()]);
-        state.save(layout)?;
-        assert!(check("false").await.contains("unencrypted backups"));
-        shared.flags.insert("apiserver.anonymous-auth".into(), "false".into());
-        SharedConfig { version: 1, ..shared.clone() }.install(layout)?;
-        assert!(check("false").await.contains("unset apiserver.anonymous-auth"));
-        shared.keyring.keys.push(crate::cluster::machines::keyring::Key::generate());
-        SharedConfig { version: 2, ..shared }.install(layout)?;
-        assert!(check("false").await.contains("secrets-encrypt disable"));
-        assert_eq!(check("true").await, "Ok(())");
-        Ok(())
-    }
 
     #[tokio::test]
     async fn the_way_back_leads_to_the_last_finished_program() -> Result<()> {

@@ -44,11 +44,13 @@ pub async fn run(args: &Args, layout: &Layout, token: Token, former: Option<Stat
     let kept = former.as_ref().filter(|former| keeps_data(former, &invitation));
     let (mut up, terms) = (args.up.clone(), invitation.terms.clone());
     up.shared = invitation.config.clone();
+    let inherited = invitation.recipients.clone();
     let mut state = enrolled_state(&applicant, invitation, &session.token);
     if let Some(kept) = kept {
         (state.is_voter, state.etcd_files) = (kept.is_voter, kept.etcd_files.clone());
     }
     state.backup = former.as_ref().map(|former| former.backup.clone()).unwrap_or_default();
+    state.backup.recipients = state.backup.recipients.or(&inherited);
     let settings = Settings::new(up, layout.clone(), state)?;
     // The second address depends on the families of the cluster.
     applicant.place = settings.state.place.clone();
@@ -103,6 +105,7 @@ fn applicant(args: &Args, layout: &Layout, session: &Session, former: Option<&St
         former_cluster,
         former_certificate,
         follows_config: true,
+        known_settings: settings::shared::names(),
     })
 }
 

@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use super::optional::{self, Failures};
 use crate::cluster::duty::DutyContext;
 use crate::cluster::machines::{Report, View, protocol};
-use crate::cluster::settings::Settings;
+use crate::cluster::settings::{Settings, shared};
 
 pub struct Keeper {
     pub settings: Arc<Settings>,
@@ -25,7 +25,9 @@ impl Keeper {
     pub async fn run(self, shutdown: CancellationToken) -> Result<()> {
         let Self { settings, is_serving, is_up, failures, restart } = self;
         let (publisher, view) = watch::channel(settings.state.view.clone());
+        let is_control_plane = settings.state.identity.role.is_control_plane();
         let report = watch::Sender::new(Report {
+            known_settings: if is_control_plane { shared::names() } else { Vec::new() },
             version: env!("CARGO_PKG_VERSION").to_owned(),
             config: Some(Default::default()),
             ..Report::default()

@@ -33,8 +33,8 @@ use words::Words;
 pub const DEFAULT_FILE: &str = "/etc/balsa/config.yaml";
 const CONFIG: &str = "machine_config";
 const DATA_DIR: &str = "data-dir";
-/// This flag loses data, so the operator must type it each time.
-const LINE_ONLY: &str = "drop-unreadable";
+/// These flags accept a loss, so the operator must type them each time.
+const LINE_ONLY: [&str; 2] = ["drop-unreadable", "revert-ca"];
 
 /// The flags that one document sets.
 type Layer = Vec<(String, Value)>;
@@ -190,7 +190,7 @@ fn key(arg: &Arg) -> &str {
 }
 
 fn flag<'a>(verb: &'a Command, name: &str) -> Option<&'a Arg> {
-    verb.get_arguments().find(|arg| key(arg) == name && name != LINE_ONLY && arg.get_id() != CONFIG)
+    verb.get_arguments().find(|arg| key(arg) == name && !LINE_ONLY.contains(&name) && arg.get_id() != CONFIG)
 }
 
 /// Empty unless the command line or the environment sets the argument. A flag without a value has one empty value.
