@@ -234,8 +234,12 @@ pub fn get(endpoint: &str, key: &str) -> Result<Option<String>> {
 }
 
 pub fn grant(endpoint: &str, ttl_seconds: i64) -> Result<i64> {
+    grant_with_id(endpoint, ttl_seconds, 0)
+}
+
+pub fn grant_with_id(endpoint: &str, ttl_seconds: i64, id: i64) -> Result<i64> {
     run(async {
-        let request = LeaseGrantRequest { ttl: ttl_seconds, id: 0 };
+        let request = LeaseGrantRequest { ttl: ttl_seconds, id };
         let answer =
             LeaseClient::new(connect(endpoint)).lease_grant(request).await.context("grant a lease")?;
         Ok(answer.into_inner().id)

@@ -4,6 +4,7 @@
 mod alone;
 mod crash;
 mod damage;
+mod endpoints;
 mod foreign;
 mod load;
 #[path = "../../store/tests/store/harness/loopback.rs"]

@@ -284,24 +284,6 @@ fn a_learner_with_prepared_folders_joins_and_is_scrubbed() -> Result<()> {
 }
 
 #[test]
-fn a_waiter_gets_its_lock_after_its_member_has_died() -> Result<()> {
-    let members = &mut start(&[])?;
-    members.start(ODD, None)?;
-    load::put(&members.endpoint(ODD), "door/holder", "x")?;
-    let mut command = Command::new(env!("CARGO_BIN_EXE_balsactl"));
-    command.args(["--endpoints", &[ODD, FIRST].map(|member| members.endpoint(member)).join(",")]);
-    command.args(["lock", "--ttl", "60", "door", "echo", "entered"]);
-    let mut waiter = process::Process::start(&mut command, &members.data_dir(ODD).with_extension("waiter"))?;
-    eventually("it waits", PATIENCE, || {
-        ensure!(balsactl(members, "get --prefix --keys-only door/")?.matches("door/").count() == 2);
-        Ok(())
-    })?;
-    members.kill(ODD)?;
-    eventually("the lock is free", PATIENCE, || balsactl(members, "del door/holder"))?;
-    waiter.wait_for_log("entered", PATIENCE)
-}
-
-#[test]
 fn verify_names_a_lost_quorum() -> Result<()> {
     let members = &mut start(&[])?;
     members.process(SECOND).stop()?;
@@ -311,23 +293,6 @@ fn verify_names_a_lost_quorum() -> Result<()> {
         ensure!(said.contains("a majority must run") && !said.contains("DIFFER"), "{said}");
         Ok(())
     })
-}
-
-#[test]
-fn a_paused_first_endpoint_does_not_hide_the_other_members() -> Result<()> {
-    let members = &mut start(&[])?;
-    members.start(ODD, None)?;
-    members.pause(FIRST)?;
-    let flags = format!("--endpoints {}", members.endpoint(SECOND));
-    eventually("the others answer", PATIENCE, || {
-        ensure!(balsactl(members, &format!("{flags} get {KEY}"))?.contains(VALUE));
-        ensure!(balsactl(members, &format!("{flags} member status"))?.contains("leader |"));
-        let said =
-            balsactl(members, &format!("{flags} verify --cluster")).err().context("it passes")?.to_string();
-        ensure!(said.contains("does not answer, so it was not scrubbed"), "{said}");
-        Ok(())
-    })?;
-    members.wake(FIRST)
 }
 
 #[test]

@@ -15,10 +15,11 @@ use balsa_store::error::Error;
 use balsa_wire::etcd::etcdserverpb::auth_client::AuthClient;
 use balsa_wire::etcd::etcdserverpb::cluster_client::ClusterClient;
 use balsa_wire::etcd::etcdserverpb::kv_client::KvClient;
+use balsa_wire::etcd::etcdserverpb::maintenance_client::MaintenanceClient;
 use balsa_wire::etcd::etcdserverpb::watch_client::WatchClient;
-use balsa_wire::etcd::etcdserverpb::{AuthenticateRequest, MemberListRequest, MemberListResponse};
-use balsa_wire::health::HealthCheckRequest;
-use balsa_wire::health::health_client::HealthClient;
+use balsa_wire::etcd::etcdserverpb::{
+    AuthenticateRequest, MemberListRequest, MemberListResponse, StatusRequest,
+};
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;
@@ -105,15 +106,21 @@ fn given_up(last: &Failure) -> Failure {
     Failure::deadline()
 }
 
+/// Prefers a voter that knows a leader. Any other member still answers serializable reads.
 async fn first_of(flags: &Flags) -> Result<Connection, Failure> {
     let mut failure = Failure::bad_args("no endpoint is given");
-    for (at, endpoint) in flags.endpoints.iter().enumerate() {
-        let has_alternative = at + 1 < flags.endpoints.len();
-        match open(flags, endpoint, has_alternative).await {
-            Ok(connection) => {
-                debug(flags, endpoint, "connected");
-                return Ok(connection);
+    let mut second_choice = None;
+    for endpoint in &flags.endpoints {
+        let attempt = async {
+            let channel = dial(flags, endpoint).await?;
+            if flags.endpoints.len() > 1 && !can_write(flags, endpoint, &channel).await? {
+                second_choice.get_or_insert((endpoint, channel));
+                return Err(Failure::error("it is a learner, or knows no leader"));
             }
+            authenticated(flags, endpoint, channel).await
+        };
+        match attempt.await {
+            Ok(connection) => return Ok(connection),
             Err(error) if is_final(&error) => return Err(error),
             Err(error) => {
                 debug(flags, endpoint, &error.text);
@@ -121,7 +128,8 @@ async fn first_of(flags: &Flags) -> Result<Connection, Failure> {
             }
         }
     }
-    Err(failure)
+    let (endpoint, channel) = second_choice.ok_or(failure)?;
+    authenticated(flags, endpoint, channel).await
 }
 
 fn debug(flags: &Flags, endpoint: &str, text: &str) {
@@ -130,24 +138,45 @@ fn debug(flags: &Flags, endpoint: &str, text: &str) {
     }
 }
 
-async fn open(flags: &Flags, endpoint: &str, has_alternative: bool) -> Result<Connection, Failure> {
-    let silent = |_| Failure::error(format!("connect to {endpoint}: no answer in time"));
+fn silent(endpoint: &str) -> Failure {
+    Failure::error(format!("connect to {endpoint}: no answer in time"))
+}
+
+async fn dial(flags: &Flags, endpoint: &str) -> Result<Channel, Failure> {
     let channel = tokio::time::timeout(flags.dial_timeout, target(flags, endpoint)?.connect())
         .await
-        .map_err(silent)?
+        .map_err(|_| silent(endpoint))?
         .map_err(|error| Failure::error(format!("connect to {endpoint}: {}", root_cause(&error))))?;
     if !is_secure(flags, endpoint) {
         flags.plain_endpoints.note(endpoint);
     }
-    if has_alternative {
-        // The kernel accepts connections for a paused member. Any answer, also a refusal, shows that the member runs.
-        let mut health = HealthClient::new(channel.clone());
-        let _answer = tokio::time::timeout(flags.dial_timeout, health.check(HealthCheckRequest::default()))
-            .await
-            .map_err(silent)?;
+    Ok(channel)
+}
+
+/// Fails for a paused member, whose kernel still accepts connections.
+async fn can_write(flags: &Flags, endpoint: &str, channel: &Channel) -> Result<bool, Failure> {
+    let mut client = MaintenanceClient::new(channel.clone());
+    let asked = client.status(needing_leader(flags, StatusRequest {}));
+    Ok(match tokio::time::timeout(flags.dial_timeout, asked).await.map_err(|_| silent(endpoint))? {
+        Ok(status) => !status.get_ref().is_learner,
+        // A member may refuse its status to an anonymous client.
+        Err(status) => status.message() != Error::NoLeader.text(),
+    })
+}
+
+/// If there are other endpoints to try, a member without a leader refuses this request, or ends its stream.
+pub(crate) fn needing_leader<T>(flags: &Flags, message: T) -> Request<T> {
+    let mut request = Request::new(message);
+    if flags.endpoints.len() > 1 {
+        request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
     }
-    let token =
-        tokio::time::timeout(flags.command_timeout, log_in(flags, &channel)).await.map_err(silent)??;
+    request
+}
+
+async fn authenticated(flags: &Flags, endpoint: &str, channel: Channel) -> Result<Connection, Failure> {
+    let token = tokio::time::timeout(flags.command_timeout, log_in(flags, &channel)).await;
+    let token = token.map_err(|_| silent(endpoint))??;
+    debug(flags, endpoint, "connected");
     Ok(InterceptedService::new(channel, token))
 }
 

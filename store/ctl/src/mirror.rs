@@ -231,7 +231,10 @@ impl Mirror {
         // The channel is empty and its reader is at hand.
         let _ = requests.send(watch::wrap(RequestUnion::CreateRequest(create))).await;
         let mut client = connect::watch(&self.flags, self.source.clone());
-        let mut answers = client.watch(ReceiverStream::new(stream)).await?.into_inner();
+        let mut answers = client
+            .watch(connect::needing_leader(&self.flags, ReceiverStream::new(stream)))
+            .await?
+            .into_inner();
         let mut tell = tokio::time::interval(TELL);
         tell.tick().await;
         loop {

@@ -29,13 +29,19 @@ impl Renewals {
 
     /// Tries until the server answers or refuses, so the caller must set a deadline. A TTL of 0 means that the lease is gone.
     pub async fn renew(&mut self) -> Result<LeaseKeepAliveResponse, Failure> {
+        // A member that is cut off from the leader holds a renewal for longer than many leases last.
+        let mut patience = self.flags.dial_timeout;
         loop {
-            match self.try_renew().await {
-                Ok(response) => return Ok(response),
-                Err(status) if matches!(status.code(), Code::PermissionDenied | Code::InvalidArgument) => {
+            match tokio::time::timeout(patience, self.try_renew()).await {
+                Ok(Ok(response)) => return Ok(response),
+                Ok(Err(status))
+                    if matches!(status.code(), Code::PermissionDenied | Code::InvalidArgument) =>
+                {
                     return Err(status.into());
                 }
-                Err(_) => {}
+                Ok(Err(_)) => {}
+                // The whole cluster may be this slow.
+                Err(_) => patience = patience.saturating_mul(2),
             }
             // The endpoint that failed is tried last.
             let first = self.flags.endpoints.len().min(1);

@@ -23,6 +23,7 @@ use super::raw_word;
 use super::session::Session;
 
 pub struct Place {
+    flags: Flags,
     kv: KvClient<Connection>,
     watch: WatchClient<Connection>,
     prefix: Bytes,
@@ -68,7 +69,7 @@ impl Place {
             _ => answer.header.as_ref().map_or(0, |header| header.revision),
         };
         let watch = connect::watch(flags, connection);
-        Ok(Self { kv, watch, prefix, key, revision })
+        Ok(Self { flags: flags.clone(), kv, watch, prefix, key, revision })
     }
 
     pub fn key(&self) -> &Bytes {
@@ -108,7 +109,11 @@ impl Place {
         let (requests, stream) = mpsc::channel(1);
         // The channel is empty and its reader is at hand.
         let _ = requests.send(request).await;
-        let mut answers = self.watch.watch(ReceiverStream::new(stream)).await?.into_inner();
+        let mut answers = self
+            .watch
+            .watch(connect::needing_leader(&self.flags, ReceiverStream::new(stream)))
+            .await?
+            .into_inner();
         while let Some(answer) = answers.message().await? {
             let gone = answer.events.iter().any(|event| event.r#type != 0);
             // Compacted under our feet: looking at the queue again tells what was missed.
@@ -128,14 +133,12 @@ impl Place {
     /// Waits for the turn, and returns the key. The key is gone if its lease ended meanwhile, and then the turn is not its own.
     /// It reconnects without end, so the caller must stop once the session is lost.
     pub(crate) async fn acquire(&mut self, flags: &Flags) -> Result<pb::RangeResponse, Failure> {
-        let mut next = flags.clone();
         while let Err(status) = self.until_first().await {
             if !connect::is_broken(&status) {
                 return Err(status.into());
             }
-            next.endpoints.rotate_left(1);
             tokio::time::sleep(connect::PAUSE).await;
-            let connection = connect::patiently(&next).await?;
+            let connection = connect::patiently(flags).await?;
             (self.kv, self.watch) =
                 (connect::kv(flags, connection.clone()), connect::watch(flags, connection));
         }

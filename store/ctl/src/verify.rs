@@ -105,9 +105,10 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
         }));
     }
     if format != Format::Json {
-        let ids = members.iter().map(|member| member.status.header.map(|header| header.member_id));
+        let hashed = members.iter().filter(|member| member.hash.is_some());
+        let ids = hashed.map(|member| member.status.header.map(|header| header.member_id));
         say(match BTreeSet::from_iter(ids).len() {
-            1 => "no difference was found; --cluster compares the hashes of all members\n".to_owned(),
+            0 | 1 => "no difference was found\n".to_owned(),
             count => format!("the {count} members agree\n"),
         })?;
     }

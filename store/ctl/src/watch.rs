@@ -101,7 +101,11 @@ async fn follow(flags: &Flags, request: &mut pb::WatchCreateRequest, exec: &[Str
     let (requests, stream) = mpsc::channel(1);
     // The channel is empty and its reader is at hand.
     let _ = requests.send(wrap(RequestUnion::CreateRequest(request.clone()))).await;
-    let mut responses = client.watch(ReceiverStream::new(stream)).await.map_err(broken)?.into_inner();
+    let mut responses = client
+        .watch(connect::needing_leader(flags, ReceiverStream::new(stream)))
+        .await
+        .map_err(broken)?
+        .into_inner();
     loop {
         let Some(response) = responses.message().await.map_err(broken)? else {
             return Err(Broken::Connection);
