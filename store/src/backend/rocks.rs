@@ -469,6 +469,8 @@ fn database_options(create: bool) -> Options {
 /// Each batch adds to several runs of keys in `meta`: the parts of the position, the times and the archive's entries. With this,
 /// the memtable remembers its place in each run instead of searching from the top. The first 9 bytes tell the runs apart.
 const META_INSERT_HINTS: &str = "memtable_insert_with_hint_prefix_extractor=rocksdb.CappedPrefix.9";
+/// The hints take a block at the first write, and it counts against the quota. The default is 1 MiB.
+const META_ARENA_BLOCK_BYTES: usize = 16 << 10;
 
 fn family_options(column: Column, cache: &Cache) -> Options {
     let mut table = BlockBasedOptions::default();
@@ -495,6 +497,7 @@ fn family_options(column: Column, cache: &Cache) -> Options {
         Column::Meta => {
             options =
                 options.get_options_from_string(META_INSERT_HINTS).expect("the option is a valid constant");
+            options.set_arena_block_size(META_ARENA_BLOCK_BYTES);
             options.set_write_buffer_size(limits::STATE_SMALL_WRITE_BUFFER_BYTES);
             options.set_max_bytes_for_level_base(limits::ARCHIVE_BASE_LEVEL_BYTES);
             options.set_target_file_size_base(limits::ARCHIVE_BASE_LEVEL_BYTES / 2);

@@ -185,6 +185,15 @@ fn a_member_with_other_data_raises_the_corrupt_alarm_or_does_not_start() {
     });
 }
 
+/// etcd's own test of the alarm writes into a quota of 13 pages.
+#[test]
+fn a_new_store_fits_a_tiny_quota() {
+    Cluster::start(1, |_| {}).block_on(async |cluster| {
+        let size_bytes = cluster.status(0).await.db_size;
+        assert!(size_bytes < 10 * 4096, "{size_bytes}");
+    });
+}
+
 /// `balsactl verify` on members that agree, and on members that do not.
 #[test]
 fn verify_tells_who_disagrees() {
