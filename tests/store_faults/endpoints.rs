@@ -57,6 +57,20 @@ fn a_waiter_gets_its_lock_after_its_member_has_died() -> Result<()> {
     waiter.wait_for_log("entered", PATIENCE)
 }
 
+#[test]
+fn an_observer_sees_an_election_after_its_member_has_died() -> Result<()> {
+    let members = &mut started(3)?;
+    load::put(&members.endpoint(0), "race/a", "first")?;
+    let log = members.data_dir(0).with_extension("observer");
+    let mut observer = Process::start(&mut through_two(members, "elect --listen race"), &log)?;
+    observer.wait_for_log("first", PATIENCE)?;
+    members.kill(0)?;
+    eventually("a new proposal", PATIENCE, || load::put(&members.endpoint(1), "race/a", "second"))?;
+    observer.wait_for_log("second", PATIENCE)?;
+    ensure!(observer.log().matches("first").count() == 1, "{}", observer.log());
+    Ok(())
+}
+
 /// Two stores stand for the sides of a partition. The lease's TTL shows which one has answered.
 #[test]
 fn a_lease_and_a_watch_leave_a_member_that_loses_its_peers() -> Result<()> {

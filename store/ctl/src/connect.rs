@@ -175,7 +175,9 @@ pub(crate) fn needing_leader<T>(flags: &Flags, message: T) -> Request<T> {
 
 async fn authenticated(flags: &Flags, endpoint: &str, channel: Channel) -> Result<Connection, Failure> {
     let token = tokio::time::timeout(flags.command_timeout, log_in(flags, &channel)).await;
-    let token = token.map_err(|_| silent(endpoint))??;
+    let token = token.map_err(|_| {
+        Failure::error(format!("log in at {endpoint}: no answer in time; it needs a leader"))
+    })??;
     debug(flags, endpoint, "connected");
     Ok(InterceptedService::new(channel, token))
 }

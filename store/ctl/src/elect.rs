@@ -3,6 +3,7 @@
 use balsa_wire::etcd::etcdserverpb as pb;
 use balsa_wire::etcd::v3electionpb::LeaderRequest;
 use balsa_wire::etcd::v3electionpb::election_client::ElectionClient;
+use tonic::Status;
 
 use super::failure::Failure;
 use super::flags::Flags;
@@ -37,19 +38,41 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
 }
 
 async fn observe(flags: &Flags, name: &str) -> Result<(), Failure> {
-    let mut client = ElectionClient::new(connect::patiently(flags).await?);
-    let request = LeaderRequest { name: raw_word::bytes(name).into() };
     let mut stop = std::pin::pin!(signal::asked_to_stop());
-    let mut leaders = tokio::select! {
-        leaders = client.observe(request) => leaders?.into_inner(),
-        () = &mut stop => return Ok(()),
-    };
+    let mut shown = None;
     loop {
-        let leader = tokio::select! {
-            leader = leaders.message() => leader?,
+        let status = tokio::select! {
+            ended = show_leaders(flags, name, &mut shown) => ended?,
             () = &mut stop => return Ok(()),
         };
-        let Some(leader) = leader else { return Err(Failure::error("elect: observer lost")) };
+        if !connect::is_broken(&status) {
+            return Err(status.into());
+        }
+        if let Some(remedy) = flags.plain_endpoints.remedy(flags.dial_timeout).await {
+            return Err(Failure::error(remedy));
+        }
+        tokio::time::sleep(connect::PAUSE).await;
+    }
+}
+
+/// Returns what has ended the stream. `shown` is the revision of the last proposal, which a new stream repeats.
+async fn show_leaders(flags: &Flags, name: &str, shown: &mut Option<i64>) -> Result<Status, Failure> {
+    let mut client = ElectionClient::new(connect::patiently(flags).await?);
+    let request = LeaderRequest { name: raw_word::bytes(name).into() };
+    let mut leaders = match client.observe(connect::needing_leader(flags, request)).await {
+        Ok(leaders) => leaders.into_inner(),
+        Err(status) => return Ok(status),
+    };
+    loop {
+        let leader = match leaders.message().await {
+            Ok(Some(leader)) => leader,
+            Ok(None) => return Ok(Status::unavailable("the server ended the stream")),
+            Err(status) => return Ok(status),
+        };
+        let revision = leader.kv.as_ref().map(|kv| kv.mod_revision);
+        if std::mem::replace(shown, revision) == revision {
+            continue;
+        }
         let kvs: Vec<_> = leader.kv.into_iter().collect();
         let response = pb::RangeResponse { header: leader.header, kvs, ..pb::RangeResponse::default() };
         print(flags, &Answer::Get { response, value_only: false })?;
