@@ -131,6 +131,8 @@ rust() {
 need_cargo_tool() {
   ! command -v "$1" >/dev/null || return 0
   say "installing $1"
-  RUSTC_WRAPPER=$PWD/.cargo/quick-rustc cargo install --locked --debug --config=profile.dev.{debug=false,debug-assertions=false,codegen-units=1} \
+  # A tool's own profile may optimize its libraries.
+  RUSTC_WRAPPER=$PWD/.cargo/quick-rustc cargo install --locked --debug \
+    --config=profile.dev{,'.package."*"'}.{opt-level=0,debug=false,debug-assertions=false,codegen-units=1} \
     --root "$CARGO_TARGET_DIR/tools" --target-dir "$CARGO_TARGET_DIR/tools" "$1"
 }
