@@ -54,6 +54,9 @@ says '^the archive was not read.*role root' as_ada history /app/a
 
 balsactl snapshot save with.db --with-archive
 ln -s with.db latest.db && mkfifo pipe
+ln -s with.db other.db.part
+balsactl snapshot save other.db
+[ ! -L other.db ]
 refuses 'is a link' balsactl snapshot save latest.db
 refuses 'is a device, pipe or socket' balsactl snapshot save pipe
 balsactl snapshot restore with.db --data-dir restored

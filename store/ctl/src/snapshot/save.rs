@@ -46,12 +46,7 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
         return Err(Failure::error(format!("{} is a link: name the file itself", path.display())));
     }
     let partial = path.with_added_extension("part");
-    let mut file = File::options()
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(0o600)
-        .open(&partial)
+    let mut file = create_anew(&partial)
         .map_err(|error| io_failure(&format!("could not open {}", partial.display()), &error))?;
     let mut unfinished = Unfinished(Some(&partial));
     let version = fetch(flags, endpoint, &args, &mut file).await?;
@@ -61,6 +56,15 @@ pub async fn run(flags: &Flags, args: Args) -> Result<(), Failure> {
     })?;
     say(format!("Snapshot saved at {}\n", path.display()))?;
     if version.is_empty() { Ok(()) } else { say(format!("Server version {version}\n")) }
+}
+
+/// Replaces what a killed run has left, and does not follow a link.
+fn create_anew(partial: &Path) -> std::io::Result<File> {
+    atomic_file::check_replaceable(partial)?;
+    match std::fs::remove_file(partial) {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error),
+        _ => File::options().write(true).create_new(true).mode(0o600).open(partial),
+    }
 }
 
 /// Removes the file if its download fails or is cancelled.
