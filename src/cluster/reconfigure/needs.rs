@@ -15,7 +15,7 @@ pub fn check_flag(name: &str, text: &str, cluster: &ClusterSettings) -> Result<(
     let is_off = matches!(value::boolean(text), Ok(false));
     let needs_pod_ranges = cluster.pod_network.is_own();
     let why = match name.split_once('.').unwrap_or_default() {
-        ("apiserver", "authorization-mode") if !lists("AlwaysAllow") && !(lists("Node") && lists("RBAC")) => {
+        ("apiserver", "authorization-mode") if !(lists("AlwaysAllow") || lists("Node") && lists("RBAC")) => {
             "nodes get their rights from Node, and machines and controllers from RBAC: list both"
         }
         ("apiserver", "enable-bootstrap-token-auth") if is_off => {
