@@ -12,7 +12,7 @@ one_at_a_time() {
 
 # run_tests [--all] [--unit] [FILTER] [CARGO-FLAGS] [-- FLAGS-OF-THE-TEST-BINARIES]
 run_tests() {
-  local unit="" filter="" runner_flags=() cargo_flags=()
+  local arguments=("$@") unit="" filter="" runner_flags=() cargo_flags=()
   while [ $# -gt 0 ] && [ "$1" != -- ]; do
     case $1 in
       --all) runner_flags+=(--all) ;;
@@ -39,6 +39,7 @@ run_tests() {
   fi
   rust
   cargo test "${cargo_flags[@]}" --help >/dev/null || die "usage: ./dev test [--all] [--unit] [FILTER] [CARGO-FLAGS]"
+  one_at_a_time test "${arguments[@]}"
 
   local results=$CARGO_TARGET_DIR/test-results
   mkdir -p "$results"
