@@ -106,7 +106,7 @@ fn a_log_that_is_gone_is_missed() {
 #[test]
 fn a_log_whose_files_are_gone_is_missed() {
     let damage = |member: &Path| fs::remove_file(largest(&member.join("wal"), "wal")).unwrap();
-    refuses(&stopped_member(false), damage, "the raft log is missing although the state holds entries");
+    refuses(&stopped_member(false), damage, "holds a state but no raft log");
 }
 
 /// What a member leaves that ends while it takes over its first snapshot: the new state is in force, and the log holds
