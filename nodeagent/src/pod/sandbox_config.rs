@@ -45,7 +45,8 @@ pub fn build(input: &SandboxInput<'_>) -> api::PodSandboxConfig {
 /// Only `setHostnameAsFQDN` can make the name too long. The runtime would say no more than "invalid argument".
 pub(crate) fn check_hostname(config: &api::PodSandboxConfig) -> Result<(), String> {
     const KERNEL_BYTES: usize = 64;
-    let (name, length) = (&config.hostname, config.hostname.len());
+    let name = &config.hostname;
+    let length = name.len();
     if length <= KERNEL_BYTES {
         return Ok(());
     }

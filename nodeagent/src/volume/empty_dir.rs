@@ -16,7 +16,8 @@ use crate::pod::resources;
 pub const KIND: &str = "kubernetes.io~empty-dir";
 
 pub async fn set_up(site: &Site<'_>, source: &EmptyDirVolumeSource) -> Result<PathBuf, Reason> {
-    let (path, group) = (site.folder(KIND, site.name), site.fs_group());
+    let path = site.folder(KIND, site.name);
+    let group = site.fs_group();
     match source.medium.as_deref().unwrap_or_default() {
         "" => site.held.blocking(move || make(&path, group).map(|()| path)).await,
         "Memory" => {

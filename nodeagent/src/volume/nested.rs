@@ -33,7 +33,8 @@ pub fn make_mount_points(volume: &BoundMount, mounts: &[BoundMount]) -> io::Resu
 }
 
 fn make(volume: &Path, inner: &Path, is_file: bool) -> io::Result<()> {
-    let (mut path, last) = (volume.to_owned(), volume.join(inner));
+    let last = volume.join(inner);
+    let mut path = volume.to_owned();
     for part in inner {
         path.push(part);
         // A link leads to the volume's own files. A mount may cover one, but nothing is added to them.

@@ -1,4 +1,4 @@
-//! Who gets a port, over time.
+//! Tests which Service the arbiter gives a port, as Services and the host's sockets change.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -38,7 +38,8 @@ pub struct Request {
 
 impl Request {
     pub fn of(service: &Service, local_endpoints: usize, node: &NodeView) -> Option<Self> {
-        let (spec, status) = (service.spec.as_ref()?, service.status.as_ref()?);
+        let spec = service.spec.as_ref()?;
+        let status = service.status.as_ref()?;
         let mut conditions = status.conditions.iter().flatten();
         let condition = conditions.find(|one| one.type_ == CONDITION && one.status != "False")?;
         let port = |port: &ServicePort| {
