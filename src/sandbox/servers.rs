@@ -91,7 +91,6 @@ fn apiserver(
         format!("cert-dir={}", layout.pki_dir().display()),
         format!("secure-port={port}"),
         "bind-address=127.0.0.1".to_owned(),
-        "authorization-mode=Node,RBAC".to_owned(),
         "endpoint-reconciler-type=none".to_owned(),
     ];
     if has_nodes {

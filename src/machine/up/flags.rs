@@ -200,7 +200,10 @@ impl<'a> Line<'a> {
         self.optional("bind-address", state.place.addresses().has_v6().then_some("::"));
         self.flag("cert-dir", layout.pki_dir().display());
         self.files(pki::Part::Apiserver);
-        self.flag("authorization-mode", "Node,RBAC");
+        // The server refuses both together.
+        if !self.settings.args.overrides(Part::Apiserver, "authorization-config") {
+            self.flag("authorization-mode", "Node,RBAC");
+        }
         self.flag("enable-bootstrap-token-auth", true);
         // These are our defaults; a stock server has others.
         self.flag("service-account-issuer", "https://kubernetes.default.svc.cluster.local");

@@ -42,6 +42,8 @@ fn a_second_start() {
         ("--only cloud-controllers", "they need --load-balancer-range"),
         ("--ingress=false --only ingress", "it runs on control planes with --ingress=true"),
         ("--secure-port 8443 --ingress-arg reserved-ports=1", ",8443,"),
+        ("", "--authorization-mode=Node,RBAC"),
+        ("--apiserver-arg authorization-config=/dev/null", "--authorization-config=/dev/null"),
         ("--store-arg no-such=1", "--store-arg: unexpected argument '--no-such'"),
     ] {
         let said = match resolve(folder.path(), line) {
