@@ -19,7 +19,6 @@ use balsa_wire::etcd::etcdserverpb::{
     RequestOp, TxnRequest,
 };
 use balsa_wire::etcd::mvccpb::KeyValue;
-use futures::{StreamExt, stream};
 
 use crate::cluster::machines::StoreClient;
 use crate::cluster::machines::store_client::plain;
@@ -123,8 +122,10 @@ impl ClusterLock<'_> {
 
     async fn renew(&self) -> Result<bool> {
         let mut client = LeaseClient::new(self.store.connect().await?.0);
-        let requests = stream::iter([LeaseKeepAliveRequest { id: self.lease }]).chain(stream::pending());
-        let mut answers = client.lease_keep_alive(requests).await.map_err(plain)?.into_inner();
+        // The sender ends with this call. Requests that never end would keep the connection open.
+        let (requests, outgoing) = futures::channel::mpsc::unbounded();
+        requests.unbounded_send(LeaseKeepAliveRequest { id: self.lease })?;
+        let mut answers = client.lease_keep_alive(outgoing).await.map_err(plain)?.into_inner();
         Ok(answers.message().await.map_err(plain)?.context("the store did not renew the lock")?.ttl > 0)
     }
 

@@ -8,7 +8,6 @@ use balsa_wire::etcd::etcdserverpb::lease_client::LeaseClient;
 use balsa_wire::etcd::etcdserverpb::watch_client::WatchClient;
 use balsa_wire::etcd::etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest, PutResponse, RangeResponse};
 use bytes::Buf;
-use futures::StreamExt;
 use futures::future::try_join_all;
 use prost::Message;
 
@@ -83,9 +82,9 @@ async fn ask(mut client: Client, mut caller: Caller, operation: Operation) -> Re
 pub async fn fan_out(endpoint: &str, prev_kv: bool) -> Result<Sample> {
     let (epoch, mut listeners) = (Instant::now(), Vec::new());
     for channel in wire::channels(endpoint, WATCHERS).await? {
-        let create = super::fan_out::watch_request(prev_kv);
-        let requests = futures::stream::iter([create]).chain(futures::stream::pending());
-        let mut answers = WatchClient::new(channel).watch(requests).await?.into_inner();
+        let (requests, outgoing) = futures::channel::mpsc::unbounded();
+        requests.unbounded_send(super::fan_out::watch_request(prev_kv))?;
+        let mut answers = WatchClient::new(channel).watch(outgoing).await?.into_inner();
         answers.message().await?;
         listeners.push(async move {
             let mut latencies = Vec::with_capacity(EVENTS);
@@ -97,6 +96,8 @@ pub async fn fan_out(endpoint: &str, prev_kv: bool) -> Result<Sample> {
                     latencies.push(now.saturating_sub(Duration::from_nanos(sent)));
                 }
             }
+            // A stream whose requests never end stays open, and its watcher would slow the later rounds.
+            drop(requests);
             Ok(latencies)
         });
     }
