@@ -183,6 +183,8 @@ pub const LEASE_MAX_OBJECTS: u32 = 1000;
 pub const PRESENCE_TTL: Duration = Duration::from_secs(4);
 /// A server renews its presence this often, which costs a read and no write.
 pub const PRESENCE_INTERVAL: Duration = Duration::from_secs(1);
+/// The only server renews less often. If it is late, there is no other server that would take it out.
+pub(crate) const PRESENCE_ALONE_INTERVAL: Duration = Duration::from_secs(2);
 /// A renewal that a dead store member holds up is abandoned in time for another one.
 pub const PRESENCE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Edits of those endpoints are undone this often; stock value.

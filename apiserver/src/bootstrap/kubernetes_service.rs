@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use balsa_base::tick;
 use balsa_schema::error::{ApiError, GroupResource};
 use serde_json::{Value, json};
 use tokio::sync::watch;
@@ -54,7 +55,9 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(1);
 async fn stay_present(api: &Api, facts: &Facts, publisher: watch::Sender<Vec<String>>) {
     let own = facts.advertised.ip().to_string();
     loop {
-        let pause = tokio::time::sleep(limits::PRESENCE_INTERVAL);
+        let is_alone = publisher.borrow().len() == 1;
+        let pause =
+            tick::next(if is_alone { limits::PRESENCE_ALONE_INTERVAL } else { limits::PRESENCE_INTERVAL });
         let renewal = api.store.keep_presence(&own, limits::PRESENCE_TTL);
         let renewed = tokio::time::timeout(limits::PRESENCE_TIMEOUT, renewal).await;
         let present = renewed.unwrap_or(Err(StoreError::Timeout));

@@ -59,7 +59,10 @@ impl Keeper {
                     }
                     idle = if self.levels.are_idle() { IDLE_STRIDE.min(idle + 1) } else { 0 };
                     stride = if idle == IDLE_STRIDE { IDLE_STRIDE.min(SAMPLES - taken) } else { 1 };
-                    samples.reset_after(SAMPLE * stride);
+                    match stride {
+                        IDLE_STRIDE => samples.reset_at(balsa_base::tick::next(SAMPLE * stride).deadline()),
+                        _ => samples.reset_after(SAMPLE * stride),
+                    }
                     if self.levels.has_left() {
                         self.configure();
                     }

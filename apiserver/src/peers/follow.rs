@@ -62,7 +62,7 @@ impl Peers {
                 known.iter().for_each(|((server, _), listing)| offers.add(&registry, *server, &listing.list));
                 self.offers.store(offers.into());
             }
-            tokio::time::sleep(limits::PEER_INTERVAL).await;
+            balsa_base::tick::next(limits::PEER_INTERVAL).await;
         }
     }
 }

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use arc_swap::ArcSwapOption;
 use http::Uri;
 use tokio::sync::{Notify, mpsc, oneshot};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use super::access::FollowedAccess;
 use super::dial::{Dialled, dial};
@@ -136,17 +136,30 @@ impl Shared {
     /// because it was asked first.
     async fn better_than(&self, link: &Link) -> Link {
         loop {
-            let is_doubted = timeout(WATCH_CHECK_INTERVAL, self.doubt.notified()).await.is_ok();
-            let is_due = is_doubted || self.has_watches.load(Ordering::Relaxed);
-            if is_due && self.access.current().servers.len() > 1 {
+            // A check is a request, so it takes no shared tick: all nodes would send theirs at once.
+            let pause = if self.has_choice() {
+                sleep(WATCH_CHECK_INTERVAL)
+            } else {
+                balsa_base::tick::next(WATCH_CHECK_INTERVAL)
+            };
+            let is_due = tokio::select! {
+                biased;
+                () = self.doubt.notified() => true,
+                () = pause => self.has_watches.load(Ordering::Relaxed),
+            };
+            if is_due && self.has_choice() {
                 tokio::select! {
                     biased;
                     () = Box::pin(ready(link)) => {}
                     other = Box::pin(self.another_ready(link)) => return other,
                 }
+                sleep(CHECK_INTERVAL).await;
             }
-            sleep(CHECK_INTERVAL).await;
         }
+    }
+
+    fn has_choice(&self) -> bool {
+        self.access.current().servers.len() > 1
     }
 
     async fn another_ready(&self, link: &Link) -> Link {
