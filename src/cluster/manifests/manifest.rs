@@ -170,6 +170,13 @@ mod tests {
     }
 
     #[test]
+    fn any_number_of_comments_may_follow_a_key() {
+        let comments = "  # an example\n".repeat(1000);
+        let text = format!("apiVersion: v1\nkind: A\nmetadata:\n{comments}  name: a\nitems:\n{comments}- b\n");
+        assert!(parse("f", text.as_bytes()).unwrap()[0].json.contains(r#""items":["b"]"#));
+    }
+
+    #[test]
     fn files_are_read_as_kubectl_reads_them() {
         let text = "---\n# none\n---\nkind: List\nitems:\n- {apiVersion: g/v1, kind: A, metadata: {name: a, uid: u}, mode: 0644}";
         let json = &parse("f", text.as_bytes()).unwrap()[0].json;
