@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use aws_lc_rs::encoding::AsDer;
+use aws_lc_rs::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair};
 use balsa_client::SERVERS_EXTENSION;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -55,9 +57,18 @@ impl Kubeconfig<'_> {
              preferences: {{}}\n",
             ca = STANDARD.encode(ca_pem),
             certificate = STANDARD.encode(&credential.cert_pem),
-            key = STANDARD.encode(&credential.key_pem),
+            key = STANDARD.encode(as_sec1(&credential.key_pem).as_ref().unwrap_or(&credential.key_pem)),
         )
     }
+}
+
+/// fabric8 takes every key in PKCS#8 for an RSA key. None for other keys than the P-256 ones that Balsa makes.
+fn as_sec1(key_pem: &str) -> Option<String> {
+    let pkcs8 = pem::parse(key_pem).ok()?;
+    let pair = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_ASN1_SIGNING, pkcs8.contents()).ok()?;
+    let sec1 = pair.private_key().as_der().ok()?;
+    let lines = pem::EncodeConfig::new().set_line_ending(pem::LineEnding::LF);
+    Some(pem::encode_config(&pem::Pem::new("EC PRIVATE KEY", sec1.as_ref()), lines))
 }
 
 fn quoted(text: &str) -> String {

@@ -6,6 +6,10 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::Duration;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+
+use super::authority::read_key;
 use super::{Authority, CertInfo, Pki, PkiOptions, Usage, signing_request};
 
 fn options(extra: &[&str]) -> PkiOptions {
@@ -184,6 +188,12 @@ fn kubeconfig_is_yaml_with_embedded_data() {
     assert_eq!(value["clusters"][0]["cluster"]["server"], "https://10.0.0.1:6443");
     assert_eq!(value["current-context"], "system:node:a@balsa");
     assert_eq!(value["users"][0]["name"], "system:node:a");
+
+    let key = value["users"][0]["user"]["client-key-data"].as_str().expect("a key");
+    let key = String::from_utf8(STANDARD.decode(key).expect("base64")).expect("PEM");
+    assert!(key.starts_with("-----BEGIN EC PRIVATE KEY-----\n"), "fabric8 reads no other form");
+    let key = read_key(Path::new("kubeconfig"), &key).expect("a key");
+    assert!(CertInfo::read(&client.cert_pem).expect("a certificate").holds_key(&key));
 }
 
 #[test]
