@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use balsa_client::Resource;
 use balsa_client::shared_codecs::from_value;
-use balsa_controller_runtime::object::{controller_reference, label, name_of};
-use balsa_controller_runtime::reconcile::world::World;
+use balsa_controller_runtime::object::{controller_of, controller_reference, key_of, label, name_of};
+use balsa_controller_runtime::reconcile::world::{Table, World};
 use balsa_controller_runtime::reconcile::world::action::Action;
 use k8s_openapi::api::apps::v1::{ControllerRevision, DaemonSet, StatefulSet};
 use k8s_openapi::api::core::v1::PodTemplateSpec;
@@ -23,6 +23,8 @@ pub trait Revised: Resource {
     fn template(&self) -> &PodTemplateSpec;
     fn selector(&self) -> &LabelSelector;
     fn collisions(&self) -> i32;
+    /// With a status that counts one more collision, which changes the hash.
+    fn after_collision(&self) -> Self;
     fn history_limit(&self) -> Option<i32>;
 }
 
@@ -39,6 +41,11 @@ macro_rules! revised {
             fn collisions(&self) -> i32 {
                 self.status.as_ref().and_then(|status| status.collision_count).unwrap_or(0)
             }
+            fn after_collision(&self) -> Self {
+                let mut set = self.clone();
+                set.status.get_or_insert_default().collision_count = Some(self.collisions().saturating_add(1));
+                set
+            }
             fn history_limit(&self) -> Option<i32> {
                 self.spec.revision_history_limit
             }
@@ -52,16 +59,17 @@ revised!(DaemonSet, StatefulSet);
 pub struct History<'s, K> {
     set: &'s K,
     revisions: Vec<Arc<ControllerRevision>>,
+    all: &'s Table<ControllerRevision>,
     /// Takes over what a former workload of the name has left.
     pub adoptions: Vec<Action>,
 }
 
 impl<'s, K: Revised> History<'s, K> {
-    pub fn of(world: &World, set: &'s K) -> Self {
+    pub fn of(world: &'s World, set: &'s K) -> Self {
         let claim = claim(set, set.selector(), &world.controller_revisions);
         let mut revisions = claim.owned;
         revisions.sort_by_key(|revision| revision.revision);
-        Self { set, revisions, adoptions: claim.actions }
+        Self { set, revisions, all: &world.controller_revisions, adoptions: claim.actions }
     }
 
     pub fn find(&self, name: &str) -> Option<&Arc<ControllerRevision>> {
@@ -74,13 +82,29 @@ impl<'s, K: Revised> History<'s, K> {
         let (data, hash) = (data(self.set), hash(self.set));
         let same = |revision: &&Arc<ControllerRevision>| revision.data.0 == data || hash_of(revision) == hash;
         let Some(present) = self.revisions.iter().find(same) else {
-            return Err(Box::new(Action::create(revision(self.set, &hash, data, newest + 1))));
+            return Err(Box::new(self.create(revision(self.set, &hash, data, newest + 1))));
         };
         // Of equal revisions the pods carry the oldest one. It needs no new number if its copy is the newest.
         if present.revision.unwrap_or(0) < newest && !self.revisions.last().is_some_and(|last| same(&last)) {
             return Err(Box::new(Action::patch(&**present, json!({ "revision": newest + 1 }))));
         }
         Ok(present)
+    }
+
+    /// A daemon set and a stateful set with the same name and template want the same name for their revision.
+    fn create(&self, revision: ControllerRevision) -> Action {
+        let holder = self.all.find(&key_of(&revision.metadata));
+        if holder.is_some_and(|holder| !self.is_of_same_name(&holder)) {
+            Action::update_status(self.set.after_collision())
+        } else {
+            Action::create(revision)
+        }
+    }
+
+    /// What a former workload of this kind and name has left is soon adopted or collected.
+    fn is_of_same_name(&self, revision: &ControllerRevision) -> bool {
+        let own = controller_reference(self.set);
+        controller_of(&revision.metadata).is_some_and(|owner| owner.kind == own.kind && owner.name == own.name)
     }
 
     /// Deletes the oldest revisions above the limit that nobody uses any more.
@@ -142,8 +166,8 @@ mod tests {
         let set = DaemonSet::default();
         let current = |newer| {
             let revisions = [revision(&set, "a", data(&set), 1), revision(&set, "b", newer, 2)];
-            let history =
-                History { set: &set, revisions: revisions.map(Arc::new).into(), adoptions: Vec::new() };
+            let revisions = revisions.map(Arc::new).into();
+            let history = History { set: &set, revisions, all: &Table::new(Vec::new()), adoptions: Vec::new() };
             history.current().ok().and_then(|revision| revision.revision)
         };
         assert_eq!((current(data(&set)), current(json!({}))), (Some(1), None));
