@@ -175,9 +175,26 @@ impl Checker<'_> {
         {
             return ty;
         }
-        let operand = self.visit(operand);
-        let ty = self.field(expr.at, &operand, field);
+        let ty = self.member(expr.at, operand, field).unwrap_or_else(|| {
+            let operand = self.visit(operand);
+            self.field(expr.at, &operand, field)
+        });
         if test { Type::Bool } else { self.known.resolve(&ty, false) }
+    }
+
+    /// The type of a field, if the operand is declared only through its fields, as a policy's `variables` is.
+    /// The operand then gets no type.
+    fn member(&mut self, at: u32, operand: &Expr, field: &str) -> Option<Type> {
+        let ExprKind::Ident(object) = &operand.kind else { return None };
+        if self.name(object).is_some() {
+            return None;
+        }
+        let prefix = format!("{object}.");
+        if let Some(variable) = self.environment.get(&format!("{prefix}{field}")) {
+            return Some(variable.ty());
+        }
+        let has_fields = self.environment.names().any(|name| name.starts_with(&prefix));
+        has_fields.then(|| self.complain(at, format!("undefined field '{field}'")))
     }
 
     /// The type of a field; optional if the operand is.
@@ -236,6 +253,11 @@ impl Checker<'_> {
             return self.complain(expr.at, "unsupported optional field selection".into());
         };
         self.checked.types[*id] = Type::String;
+        self.checked.calls[expr.id] =
+            Some(Call { function: "_?._", is_member: false, overloads: vec!["select_optional_field"] });
+        if let Some(ty) = self.member(expr.at, operand, field) {
+            return Type::optional(ty);
+        }
         let operand = self.visit(operand);
         let ty = match self.field(expr.at, &operand, field) {
             optional @ Type::Optional(_)
@@ -245,8 +267,6 @@ impl Checker<'_> {
             }
             ty => Type::optional(ty),
         };
-        self.checked.calls[expr.id] =
-            Some(Call { function: "_?._", is_member: false, overloads: vec!["select_optional_field"] });
         self.known.resolve(&ty, false)
     }
 

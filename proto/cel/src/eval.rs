@@ -130,8 +130,7 @@ impl<'a, 'v> Machine<'a, 'v> {
             Base::Step(step) => self.run(step)?,
         };
         if path.links.is_empty() {
-            self.meter.charge(path.price)?;
-            return Ok(value);
+            return self.charged(path.price, if path.test { Value::Bool(true) } else { value });
         }
         let mut optional = false;
         if let Value::Optional(inner) = value {

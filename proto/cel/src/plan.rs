@@ -69,7 +69,7 @@ pub struct Path {
     pub links: Vec<Link>,
     /// The cost of the chain itself.
     pub price: u64,
-    /// The last link only asks whether it is there.
+    /// The last link only asks whether it is there. Without links, the base is there unless it fails.
     pub test: bool,
 }
 
@@ -151,22 +151,24 @@ impl Planner<'_> {
         self.scopes.iter().rposition(|local| local == name)
     }
 
+    /// The checker gave the operand no type if it forms one name with the field.
+    fn whole_name(&self, operand: &Expr, field: &str) -> Option<String> {
+        let is_prefix = matches!(self.checked.types[operand.id], super::types::Type::Error);
+        Some(is_prefix.then(|| operand.qualified_name())?? + "." + field)
+    }
+
     fn path(&mut self, expr: &Expr) -> Result<Step, Problem> {
-        let start = |base| Step::Path(Path { base, links: Vec::new(), price: 1, test: false });
         match &expr.kind {
             ExprKind::Ident(name) => Ok(match (self.local(name), signatures::type_value(name)) {
-                (Some(slot), _) => start(Base::Local(slot)),
+                (Some(slot), _) => start(Base::Local(slot), false),
                 (None, Some(ty)) => Step::Constant(Value::Type(ty)),
-                (None, None) => start(Base::Global(name.clone())),
+                (None, None) => start(Base::Global(name.clone()), false),
             }),
             ExprKind::Select { operand, field, test } => {
-                // The checker gave the operand no type if the whole is one name.
-                if let Some(name) = expr.qualified_name()
-                    && matches!(self.checked.types[operand.id], super::types::Type::Error)
-                {
+                if let Some(name) = self.whole_name(operand, field) {
                     return Ok(match signatures::type_value(&name) {
                         Some(ty) => Step::Constant(Value::Type(ty)),
-                        None => start(Base::Global(name)),
+                        None => start(Base::Global(name), *test),
                     });
                 }
                 let operand = self.step(operand)?;
@@ -192,6 +194,13 @@ impl Planner<'_> {
         let missing = || Problem { at: Some(expr.at), message: format!("no such function: {function}") };
         let Call { function, is_member, overloads } =
             self.checked.calls[expr.id].clone().ok_or_else(missing)?;
+        if let ("_?._", [operand, Expr { kind: ExprKind::Literal(Literal::String(field)), .. }]) = (function, args)
+            && let Some(name) = self.whole_name(operand, field)
+        {
+            let native = library::find("optional.of").ok_or_else(missing)?;
+            let args = vec![start(Base::Global(name), false)];
+            return Ok(Step::Call { native, price: Price::of("optional.of", None), args });
+        }
         let mut steps = Vec::with_capacity(args.len() + 1);
         for arg in target.filter(|_| is_member).into_iter().chain(args) {
             steps.push(self.step(arg)?);
@@ -332,6 +341,10 @@ fn uncharged(step: &mut Step) {
     if let Step::Path(path) = step {
         path.price = 0;
     }
+}
+
+fn start(base: Base, test: bool) -> Step {
+    Step::Path(Path { base, links: Vec::new(), price: 1, test })
 }
 
 /// `base` with one more link: its own chain if it is one.

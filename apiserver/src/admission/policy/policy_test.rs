@@ -93,6 +93,15 @@ fn validations_deny_with_the_message_that_fits() {
             Some("expression 'object.spec.nope == 1' resulted in error: no such key: nope"),
         ),
         (json!({"expression": "variables.replicas > 5 && variables.double == 14"}), None),
+        (json!({"expression": "has(variables.replicas) && variables.?double.orValue(0) == 14"}), None),
+        (json!({"expression": "variables.?spec.replicas.value() == 7 && !has(variables.?spec.nope)"}), None),
+        (json!({"expression": "[{'a': 1}].all(variables, !has(variables.double) && !variables.?double.hasValue())"}), None),
+        (
+            json!({"expression": "has(variables.broken)"}),
+            Some(
+                "expression 'has(variables.broken)' resulted in error: composited variable \"broken\" fails to evaluate: no such key: nope",
+            ),
+        ),
         (
             json!({"expression": "request.userInfo.username == 'alice' && request.operation == 'CREATE' && 'dev' in request.userInfo.groups"}),
             None,
@@ -109,7 +118,12 @@ fn validations_deny_with_the_message_that_fits() {
     ] {
         let policy = json!({
             "matchConstraints": deployments(),
-            "variables": [{"name": "replicas", "expression": "object.spec.replicas"}, {"name": "double", "expression": "variables.replicas * 2"}],
+            "variables": [
+                {"name": "replicas", "expression": "object.spec.replicas"},
+                {"name": "double", "expression": "variables.replicas * 2"},
+                {"name": "spec", "expression": "object.spec"},
+                {"name": "broken", "expression": "object.spec.nope"},
+            ],
             "validations": [validation],
         });
         let findings = judge(policy, json!({"validationActions": ["Deny"]}), &web);
