@@ -61,6 +61,7 @@ pub mod trace;
 pub mod trust;
 pub mod version;
 pub mod webhook;
+mod websocket;
 
 #[cfg(test)]
 mod without_store;

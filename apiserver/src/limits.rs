@@ -266,7 +266,7 @@ pub const PROXIED_PAGE_BYTES: usize = 4 * 1024 * 1024;
 pub(crate) const PROXIED_PAGES_BYTES: usize = 32 * PROXIED_PAGE_BYTES;
 /// Open logs, sessions and proxied requests, each of which takes a socket. One tenant gets a quarter.
 pub(crate) const UPSTREAM_CONNECTIONS: usize = 16 * 1024;
-/// The read buffer of a WebSocket for logs, whose client needs to send only control frames.
+/// The read buffer of a WebSocket for logs or a watch, whose client needs to send only control frames.
 pub const WEBSOCKET_CONTROL_BYTES: usize = 125;
 /// A larger message from that client closes the WebSocket.
 pub(crate) const WEBSOCKET_MESSAGE_BYTES: usize = 4096;

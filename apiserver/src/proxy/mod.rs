@@ -67,7 +67,7 @@ async fn open(
     };
     let upstream = match (place.kind.plural.as_str(), info.subresource.as_str()) {
         ("pods", "log") => match target::log(api, &place, query).await? {
-            Some(upstream) if websocket::is_asked(request.headers()) => {
+            Some(upstream) if crate::websocket::is_asked(request.headers()) => {
                 return websocket::logs(&api.kubelets, upstream, request).await;
             }
             Some(upstream) => upstream,
@@ -98,7 +98,7 @@ pub(crate) async fn whole_log(
         &route,
         &Query::parse(request.uri().query().unwrap_or_default()),
     )? {
-        Some(upstream) if websocket::is_asked(request.headers()) => {
+        Some(upstream) if crate::websocket::is_asked(request.headers()) => {
             websocket::logs(&api.kubelets, upstream, request).await
         }
         Some(upstream) => upstream::forward(&api.kubelets, &upstream, request).await,
