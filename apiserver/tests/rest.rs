@@ -21,6 +21,7 @@ mod peers;
 mod proxied;
 mod recorded;
 mod stored;
+mod websockets;
 
 use harness::Cluster;
 use http::Method;

@@ -17,6 +17,7 @@ pub mod render;
 pub mod resource;
 pub(crate) mod unsent;
 mod watch_gzip;
+pub(crate) mod watch_websocket;
 pub mod watching;
 pub(crate) mod weight;
 pub mod writing;

@@ -25,7 +25,7 @@ use crate::http::audited::{self, Begun};
 use crate::http::extension::{self, Call, Extension};
 use crate::http::logging::{describe, log_error};
 use crate::http::measure::{self, Measure};
-use crate::http::{health, indent, reading, render, resource, weight, writing};
+use crate::http::{health, indent, reading, render, resource, watch_websocket, weight, writing};
 use crate::negotiate::{self, Encoding, Wanted, accepts_gzip, is_grpc};
 use crate::peers::{Peer, Peers};
 use crate::pipeline::SharedApi;
@@ -240,6 +240,7 @@ impl Front {
         }
         let kind =
             if history::serves(info) { None } else { Some(resource::kind_of(&registry, info)?.clone()) };
+        let handshake = watch_websocket::handshake(&mut request, info)?.map(Box::new);
         let (parts, incoming) = request.into_parts();
         // Before it takes a place: what a client never sends must not keep others out.
         let arriving = self.arriving.sent_by(&user);
@@ -264,7 +265,11 @@ impl Front {
         };
         let served = self.serve_resource(kind, moment, request);
         let answer = tokio::time::timeout(timeout, served).await.map_err(|_| body::timed_out())??;
-        crate::client_faults::after().await.map(|()| answer)
+        crate::client_faults::after().await?;
+        Ok(match handshake {
+            Some(handshake) => watch_websocket::upgrade(*handshake, answer),
+            None => answer,
+        })
     }
 
     /// The history API has no `kind`.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use balsa_client::Resource;
 use balsa_client::shared_codecs::from_value;
 use balsa_controller_runtime::object::{controller_of, controller_reference, key_of, label, name_of};
-use balsa_controller_runtime::reconcile::world::{Table, World};
 use balsa_controller_runtime::reconcile::world::action::Action;
+use balsa_controller_runtime::reconcile::world::{Table, World};
 use k8s_openapi::api::apps::v1::{ControllerRevision, DaemonSet, StatefulSet};
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
@@ -104,7 +104,8 @@ impl<'s, K: Revised> History<'s, K> {
     /// What a former workload of this kind and name has left is soon adopted or collected.
     fn is_of_same_name(&self, revision: &ControllerRevision) -> bool {
         let own = controller_reference(self.set);
-        controller_of(&revision.metadata).is_some_and(|owner| owner.kind == own.kind && owner.name == own.name)
+        controller_of(&revision.metadata)
+            .is_some_and(|owner| owner.kind == own.kind && owner.name == own.name)
     }
 
     /// Deletes the oldest revisions above the limit that nobody uses any more.
@@ -167,7 +168,8 @@ mod tests {
         let current = |newer| {
             let revisions = [revision(&set, "a", data(&set), 1), revision(&set, "b", newer, 2)];
             let revisions = revisions.map(Arc::new).into();
-            let history = History { set: &set, revisions, all: &Table::new(Vec::new()), adoptions: Vec::new() };
+            let history =
+                History { set: &set, revisions, all: &Table::new(Vec::new()), adoptions: Vec::new() };
             history.current().ok().and_then(|revision| revision.revision)
         };
         assert_eq!((current(data(&set)), current(json!({}))), (Some(1), None));

@@ -194,7 +194,8 @@ impl Planner<'_> {
         let missing = || Problem { at: Some(expr.at), message: format!("no such function: {function}") };
         let Call { function, is_member, overloads } =
             self.checked.calls[expr.id].clone().ok_or_else(missing)?;
-        if let ("_?._", [operand, Expr { kind: ExprKind::Literal(Literal::String(field)), .. }]) = (function, args)
+        if let ("_?._", [operand, Expr { kind: ExprKind::Literal(Literal::String(field)), .. }]) =
+            (function, args)
             && let Some(name) = self.whole_name(operand, field)
         {
             let native = library::find("optional.of").ok_or_else(missing)?;

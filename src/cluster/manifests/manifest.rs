@@ -172,7 +172,8 @@ mod tests {
     #[test]
     fn any_number_of_comments_may_follow_a_key() {
         let comments = "  # an example\n".repeat(1000);
-        let text = format!("apiVersion: v1\nkind: A\nmetadata:\n{comments}  name: a\nitems:\n{comments}- b\n");
+        let text =
+            format!("apiVersion: v1\nkind: A\nmetadata:\n{comments}  name: a\nitems:\n{comments}- b\n");
         assert!(parse("f", text.as_bytes()).unwrap()[0].json.contains(r#""items":["b"]"#));
     }
 

@@ -95,7 +95,10 @@ fn validations_deny_with_the_message_that_fits() {
         (json!({"expression": "variables.replicas > 5 && variables.double == 14"}), None),
         (json!({"expression": "has(variables.replicas) && variables.?double.orValue(0) == 14"}), None),
         (json!({"expression": "variables.?spec.replicas.value() == 7 && !has(variables.?spec.nope)"}), None),
-        (json!({"expression": "[{'a': 1}].all(variables, !has(variables.double) && !variables.?double.hasValue())"}), None),
+        (
+            json!({"expression": "[{'a': 1}].all(variables, !has(variables.double) && !variables.?double.hasValue())"}),
+            None,
+        ),
         (
             json!({"expression": "has(variables.broken)"}),
             Some(
