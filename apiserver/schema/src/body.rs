@@ -39,11 +39,13 @@ pub fn parse(body: &[u8], format: Format) -> Result<Node, String> {
 }
 
 /// Repeated keys reach the result, which reports them; the last one wins, as in the stock server.
-pub(crate) fn read_yaml<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
+pub fn read_yaml<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
     let options = serde_saphyr::options! {
         duplicate_keys: DuplicateKeyPolicy::LastWins,
         legacy_octal_numbers: true,
         with_snippet: false,
+        // Otherwise more than 32 comment lines after a key are refused.
+        emit_comments: false,
     };
     serde_saphyr::from_slice_with_options(body, options).map_err(|error| format!("yaml: {error}"))
 }

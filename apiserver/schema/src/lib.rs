@@ -40,6 +40,8 @@ mod merge_facts_test;
 #[cfg(test)]
 mod schema_test;
 
+#[doc(hidden)]
+pub use body::read_yaml;
 pub use canonical::{canonicalize, drop_zero_fractions};
 pub use custom::CustomTypes;
 pub use decode::{Decoded, FieldValidation};

@@ -47,7 +47,7 @@ fn format(content_type: &str) -> Format {
 pub fn decode(body: &[u8], content_type: &str) -> Option<Value> {
     match format(content_type) {
         Format::Json => serde_json::from_slice(body).ok(),
-        Format::Yaml => serde_saphyr::from_slice(body).ok(),
+        Format::Yaml => balsa_schema::read_yaml(body).ok(),
         Format::Protobuf => protobuf::to_value(body).ok(),
     }
 }
@@ -69,5 +69,20 @@ pub fn remove_managed_fields(object: &mut Value) {
     }
     if let Some(rows) = object.get_mut("rows").and_then(Value::as_array_mut) {
         rows.iter_mut().filter_map(|row| row.get_mut("object")).for_each(remove_managed_fields);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// Otherwise a client could keep an object out of the audit log.
+    #[test]
+    fn yaml_is_read_as_the_request_was() {
+        let body = format!("a: 1\na: 2\nmode: 0644\nlist:\n{}- b\n", "  # an example\n".repeat(1000));
+        let expected = json!({ "a": 2, "mode": 420, "list": ["b"] });
+        assert_eq!(decode(body.as_bytes(), "application/yaml"), Some(expected));
     }
 }

@@ -38,6 +38,8 @@ fn parse<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
         legacy_octal_numbers: true,
         // A commit such as 12e4567 looks like an infinite number.
         non_finite_float_policy: NonFiniteFloatPolicy::PassThrough,
+        // Otherwise more than 32 comment lines after a key are refused.
+        emit_comments: false,
         budget: serde_saphyr::budget! { max_depth: limits::MANIFEST_DEPTH },
     };
     serde_saphyr::from_str_with_options(text, options).map_err(|error| match error.without_snippet() {

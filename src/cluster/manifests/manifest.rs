@@ -85,6 +85,8 @@ pub fn parse(file: &str, yaml: &[u8], repeated_keys: DuplicateKeyPolicy) -> Resu
         duplicate_keys: repeated_keys,
         legacy_octal_numbers: true,
         with_snippet: false,
+        // Otherwise more than 32 comment lines after a key are refused.
+        emit_comments: false,
         budget: serde_saphyr::budget! {
             max_nodes: limits::YAML_NODES,
             max_events: 2 * limits::YAML_NODES,
