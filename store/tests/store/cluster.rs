@@ -20,10 +20,8 @@ use futures::StreamExt;
 
 #[test]
 fn a_lone_member_serves_at_once_and_keeps_its_data() {
-    let started = Instant::now();
-    let mut cluster = Cluster::start(1, |_| {});
-    let ready_after = started.elapsed();
-    assert!(ready_after < Duration::from_millis(900), "ready after {ready_after:?}");
+    // The harness gives up on a start before this timeout ends.
+    let mut cluster = Cluster::start(1, |config| config.election_timeout = Duration::from_secs(50));
     cluster.block_on(async |cluster| {
         let revision = cluster.put(0, "a", "1").await.unwrap();
         assert_eq!(revision, 2, "a fresh store is at revision 1");
