@@ -30,7 +30,7 @@ pub fn protocols(headers: &HeaderMap) -> impl Iterator<Item = &str> {
 }
 
 /// A valid request for a WebSocket.
-pub struct Handshake {
+pub(crate) struct Handshake {
     accept: HeaderValue,
     protocol: Option<HeaderValue>,
     upgrade: OnUpgrade,

@@ -94,15 +94,15 @@ impl<'s, K: Revised> History<'s, K> {
     /// A daemon set and a stateful set with the same name and template want the same name for their revision.
     fn create(&self, revision: ControllerRevision) -> Action {
         let holder = self.all.find(&key_of(&revision.metadata));
-        if holder.is_some_and(|holder| !self.is_of_same_name(&holder)) {
+        if holder.is_some_and(|holder| !self.is_left_over(&holder)) {
             Action::update_status(self.set.after_collision())
         } else {
             Action::create(revision)
         }
     }
 
-    /// What a former workload of this kind and name has left is soon adopted or collected.
-    fn is_of_same_name(&self, revision: &ControllerRevision) -> bool {
+    /// The revision of a deleted workload with this kind and name is no collision: the garbage collector will delete or orphan it.
+    fn is_left_over(&self, revision: &ControllerRevision) -> bool {
         let own = controller_reference(self.set);
         controller_of(&revision.metadata)
             .is_some_and(|owner| owner.kind == own.kind && owner.name == own.name)
