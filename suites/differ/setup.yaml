@@ -48,3 +48,5 @@
               status:
                 type: object
                 properties: {replicas: {type: integer}, phase: {type: string}}
+- collection: /api/v1/namespaces/differ/configmaps
+  object: {metadata: {name: parameters}, data: {limit: "3", registry: a.test}}

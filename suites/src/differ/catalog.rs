@@ -12,7 +12,7 @@ use super::client::{Client, Request};
 use super::data;
 
 /// The namespace of `setup.yaml`.
-const NAMESPACE: &str = "differ";
+pub(super) const NAMESPACE: &str = "differ";
 
 pub(super) struct Catalog {
     pub resources: Vec<Resource>,

@@ -6,15 +6,19 @@ use std::sync::Arc;
 use anyhow::{Context, Result, anyhow, ensure};
 use balsa_base::http_client::{self, SendRequest};
 use bytes::Bytes;
-use http::Method;
+use http::{HeaderMap, Method, Response};
 use http_body_util::{BodyExt, Full, Limited};
+use hyper::body::Incoming;
+use hyper_util::rt::{TokioExecutor, TokioIo};
 use serde_json::Value;
 use tokio::net::TcpStream;
 use tokio::time::Instant;
+use tokio_rustls::client::TlsStream;
 
 use super::limits;
 
 pub(super) const JSON: &str = "application/json";
+pub(super) const YAML: &str = "application/yaml";
 pub(super) const MERGE_PATCH: &str = "application/merge-patch+json";
 pub(super) const PROTOBUF: &str = "application/vnd.kubernetes.protobuf";
 
@@ -34,9 +38,13 @@ pub(super) struct Request {
     pub body: Bytes,
 }
 
+#[derive(Default)]
 pub(super) struct Reply {
     pub code: u16,
+    pub headers: HeaderMap,
     pub body: Bytes,
+    /// The types of a watch's events.
+    pub events: Vec<String>,
 }
 
 impl Request {
@@ -51,13 +59,29 @@ impl Request {
 }
 
 impl Reply {
-    pub fn is_success(&self) -> bool {
-        (200..300).contains(&self.code)
+    pub async fn read(response: Response<Incoming>) -> Result<Self> {
+        let (head, body) = response.into_parts();
+        let body =
+            Limited::new(body, limits::ANSWER_BYTES).collect().await.map_err(|error| anyhow!(error))?;
+        Ok(Self {
+            code: head.status.as_u16(),
+            headers: head.headers,
+            body: body.to_bytes(),
+            events: Vec::new(),
+        })
     }
 
-    /// A body that is not JSON becomes a string.
+    pub fn is_success(&self) -> bool {
+        (100..300).contains(&self.code)
+    }
+
+    /// A body that does not parse becomes a string.
     pub fn json(&self) -> Value {
-        serde_json::from_slice(&self.body).unwrap_or_else(|_| String::from_utf8_lossy(&self.body).into())
+        let parsed = match self.headers.get("content-type") {
+            Some(media) if media == YAML => serde_saphyr::from_slice(&self.body).ok(),
+            _ => serde_json::from_slice(&self.body).ok(),
+        };
+        parsed.unwrap_or_else(|| String::from_utf8_lossy(&self.body).into())
     }
 }
 
@@ -92,9 +116,40 @@ impl Client {
         }
     }
 
+    /// Sends a request on a connection of its own, and returns before the body has been read.
+    pub async fn open(&self, request: &Request, transport: &str) -> Result<Response<Incoming>> {
+        let mut head = self.head(request);
+        if transport == "http2" {
+            let stream = TokioIo::new(self.dial(b"h2").await?);
+            let (mut sender, connection) =
+                hyper::client::conn::http2::handshake(TokioExecutor::new(), stream).await?;
+            balsa_base::task::spawn(connection);
+            let head = head.uri(format!("https://localhost{}", request.path));
+            return Ok(sender.send_request(head.body(Full::new(request.body.clone()))?).await?);
+        }
+        if transport == "websocket" {
+            head = head
+                .header("connection", "Upgrade")
+                .header("upgrade", "websocket")
+                .header("origin", "https://localhost")
+                .header("sec-websocket-version", "13")
+                .header("sec-websocket-key", "AAAAAAAAAAAAAAAAAAAAAA==");
+        }
+        let mut sender = http_client::handshake(self.dial(b"http/1.1").await?).await?;
+        Ok(sender.send_request(head.body(Full::new(request.body.clone()))?).await?)
+    }
+
     async fn exchange(&mut self, request: &Request) -> Result<Reply> {
         let mut connection = self.connect().await?;
-        let mut head = http::Request::builder()
+        let response =
+            connection.send_request(self.head(request).body(Full::new(request.body.clone()))?).await?;
+        let reply = Reply::read(response).await;
+        self.connection = Some(connection);
+        reply
+    }
+
+    fn head(&self, request: &Request) -> http::request::Builder {
+        let head = http::Request::builder()
             .method(&request.method)
             .uri(&request.path)
             .header("host", "localhost")
@@ -102,14 +157,7 @@ impl Client {
             .header("authorization", format!("Bearer {}", self.token))
             .header("content-type", request.content_type)
             .header("accept", request.accept);
-        if let Some(user) = &request.user {
-            head = head.header("impersonate-user", user);
-        }
-        let response = connection.send_request(head.body(Full::new(request.body.clone()))?).await?;
-        let code = response.status().as_u16();
-        let body = Limited::new(response.into_body(), limits::ANSWER_BYTES).collect().await;
-        self.connection = Some(connection);
-        Ok(Reply { code, body: body.map_err(|error| anyhow!(error))?.to_bytes() })
+        request.user.iter().fold(head, |head, user| head.header("impersonate-user", user))
     }
 
     async fn connect(&mut self) -> Result<SendRequest<Full<Bytes>>> {
@@ -118,12 +166,18 @@ impl Client {
         {
             return Ok(connection);
         }
+        Ok(http_client::handshake(self.dial(b"http/1.1").await?).await?)
+    }
+
+    async fn dial(&self, protocol: &[u8]) -> Result<TlsStream<TcpStream>> {
         let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, self.port)).await?;
         stream.set_nodelay(true)?;
         // The server is a child of this process, on a reserved port, with a certificate that it made itself.
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let tls = tokio_rustls::TlsConnector::from(Arc::new(balsa_base::unverified::client_config(provider)));
-        let stream = tls.connect("localhost".try_into()?, stream).await?;
-        Ok(http_client::handshake(stream).await?)
+        let mut config = balsa_base::unverified::client_config(provider);
+        config.alpn_protocols = vec![protocol.to_vec()];
+        Ok(tokio_rustls::TlsConnector::from(Arc::new(config))
+            .connect("localhost".try_into()?, stream)
+            .await?)
     }
 }

@@ -48,20 +48,31 @@ pub(super) fn compare(
 ) -> Comparison {
     let mut comparison = Comparison { differences: Vec::new(), accepted: BTreeSet::new(), steps: 0 };
     let mut has_object_differed = false;
+    let mut has_revision_differed = false;
     for (at, step) in script.steps.iter().enumerate() {
         let (upstream, balsa) = (&upstream[at], &balsa[at]);
         comparison.steps += 1;
-        let is_protobuf = step.verb == Verb::GetProtobuf;
-        let findings = match (upstream.is_success(), balsa.is_success()) {
-            // Objects that differ in JSON differ in protobuf for the same cause.
-            (true, true) if is_protobuf && has_object_differed => Vec::new(),
+        let mut findings = match (upstream.is_success(), balsa.is_success()) {
+            // Objects that differ in JSON differ in every view for the same cause.
+            (true, true) if step.is_view() && has_object_differed => Vec::new(),
             (true, true) => successes(upstream, balsa),
             _ => failures(upstream, balsa),
         };
+        // A write that only one server has stored is an event on only one.
+        has_revision_differed |= findings.iter().any(|finding| finding.field == "metadata.resourceVersion");
+        findings.retain(|finding| !(has_revision_differed && finding.field == "events"));
+        let is_same_outcome = findings.is_empty() || upstream.is_success() && upstream.code == balsa.code;
+        let has_body_finding = !findings.is_empty();
+        if is_same_outcome {
+            findings.extend(headers(upstream, balsa));
+        }
         let (mut found, mut stops) = (Vec::new(), upstream.is_success() != balsa.is_success());
         let mut explains_managers = false;
         for finding in findings {
-            let cause = cause(script.resource(), &finding, is_protobuf);
+            let cause = match step.verb {
+                Verb::Evaluate => format!("expression: {} {}", quote(text(&step.body, "")), finding.problem),
+                _ => cause(script.resource(), &finding, step.is_protobuf()),
+            };
             let difference = Difference {
                 step: at,
                 cause,
@@ -79,7 +90,7 @@ pub(super) fn compare(
                 None => found.push(difference),
             }
         }
-        has_object_differed |= upstream.is_success() && !found.is_empty();
+        has_object_differed |= upstream.is_success() && has_body_finding && !found.is_empty();
         comparison.add(found, explains_managers);
         if stops && !step.is_dry_run() {
             break;
@@ -135,6 +146,20 @@ fn successes(upstream: &Answer, balsa: &Answer) -> Vec<Finding> {
     }
     if upstream.code != balsa.code {
         findings.push(verdict(upstream, balsa));
+    }
+    findings
+}
+
+/// The text of a warning is quoted but not compared.
+fn headers(upstream: &Answer, balsa: &Answer) -> Vec<Finding> {
+    let (Some(Value::Object(theirs)), Some(Value::Object(ours))) = (&upstream.headers, &balsa.headers) else {
+        return Vec::new();
+    };
+    let mut findings = Vec::new();
+    for name in theirs.keys().chain(ours.keys()).collect::<BTreeSet<_>>() {
+        if !(name.starts_with("warning ") && theirs.contains_key(name) && ours.contains_key(name)) {
+            values(&format!("header {name}"), theirs.get(name), ours.get(name), &mut findings);
+        }
     }
     findings
 }
@@ -235,6 +260,12 @@ fn cause(resource: &str, finding: &Finding, is_protobuf: bool) -> String {
     let is_own_revision = field == "metadata.resourceVersion" && problem == "has another value";
     match in_pod {
         _ if field.is_empty() => format!("any: {problem}"),
+        _ if field.starts_with("header ") && !field.starts_with("header warning") => {
+            format!("any: {field} {problem}")
+        }
+        Some(rest) if field.starts_with("header warning") => {
+            format!("pod spec: header warning {rest} {problem}")
+        }
         _ if matches!(&*field, "patch" | "dryRun" | "propagationPolicy") => format!("any: {field} {problem}"),
         _ if is_protobuf => format!("{resource}: protobuf field {field} {problem}"),
         Some(rest) if !field.starts_with("metadata") => format!("pod spec: {rest} {problem}"),
@@ -274,6 +305,15 @@ mod tests {
             causes(upstream, "create\n> 201 {}\nget\n> 200 {}"),
             ["pod spec: volumes[].name Required is accepted"]
         );
+    }
+
+    #[test]
+    fn headers_count_and_the_texts_of_warnings_do_not() {
+        let upstream =
+            "get\n> 200 {}\n>> {\"vary\":\"a\",\"warning spec.a\":\"old\",\"warning spec.b\":\"old\"}";
+        let balsa = "get\n> 200 {}\n>> {\"vary\":\"b\",\"warning spec.a\":\"deprecated\"}";
+        let expected = ["any: header vary has another value", "jobs: header warning spec.b is missing"];
+        assert_eq!(causes(upstream, balsa), expected);
     }
 
     #[test]

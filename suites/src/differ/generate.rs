@@ -8,9 +8,10 @@ use serde_json::{Value, json};
 
 use super::catalog::{Resource, Schemas};
 use super::edit::{Edit, merge, merge_patch};
+use super::expressions::Templates;
 use super::mutate::{Mutator, Values};
-use super::script::{Script, Step, Verb};
-use super::{limits, mask};
+use super::script::{FORMS, Script, Step, TRANSPORTS, Verb};
+use super::{limits, mask, yaml};
 
 const CHANGES: [Verb; 7] = [
     Verb::Update,
@@ -81,11 +82,45 @@ impl<'a> Generator<'a> {
         }
         if resource.is_stored {
             script.steps.extend([Verb::Get, Verb::GetProtobuf].map(|verb| Step::new(verb, Value::Null)));
+            let view = self.view(&script);
+            script.steps.push(view);
             if self.chance(0.2) {
                 script.steps.push(Step::new(Verb::UpdateProtobuf, Value::Null));
             }
         }
         script
+    }
+
+    pub fn expressions(&mut self, templates: &Templates) -> Script {
+        templates.script(&mut self.mutator.random)
+    }
+
+    /// A get, list or watch, in any form.
+    fn view(&mut self, script: &Script) -> Step {
+        let verbs = [Verb::Get, Verb::List, Verb::Watch, Verb::Watch];
+        // The events of a controller's writes come at its own pace.
+        let verbs = if mask::is_controlled(script) { &verbs[..2] } else { &verbs };
+        let mut step = Step::new(*verbs.choose(&mut self.mutator.random).expect("not empty"), Value::Null);
+        step.form = self.one_of(&FORMS, 0.8);
+        match (step.verb, step.form.as_str()) {
+            // The mask finds no metadata in a list in protobuf, and no server streams YAML.
+            (Verb::List, "protobuf") | (Verb::Watch, "yaml") => step.form = "table".into(),
+            (_, "table") => step.query = self.one_of(&["includeObject=None", "includeObject=Object"], 0.5),
+            _ => {}
+        }
+        if step.verb == Verb::Watch {
+            step.transport = self.one_of(&TRANSPORTS, 0.7);
+            if self.chance(0.2) {
+                step.query = "resourceVersion=".into();
+            }
+        }
+        step
+    }
+
+    /// One of the words with this probability, or else the empty string.
+    fn one_of(&mut self, words: &[&str], probability: f64) -> String {
+        let word = words.choose(&mut self.mutator.random).expect("not empty");
+        if self.chance(probability) { (*word).to_owned() } else { String::new() }
     }
 
     fn later_step(&mut self, resource: &Resource) -> Step {
@@ -175,6 +210,9 @@ impl<'a> Generator<'a> {
         query.extend((takes_query && self.chance(0.12)).then_some("dryRun=All"));
         query.extend((step.verb != Verb::Delete && self.chance(0.1)).then_some("fieldValidation=Strict"));
         step.query = query.join("&");
+        if matches!(step.verb, Verb::Create | Verb::Replace | Verb::Apply) {
+            step.yaml = self.one_of(&yaml::GENERATED_STYLES, 0.15);
+        }
         if self.chance(0.12) {
             let needed = match step.verb {
                 _ if self.chance(0.2) => "update",

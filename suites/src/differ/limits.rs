@@ -30,3 +30,13 @@ pub(super) const QUOTED_CHARACTERS: usize = 240;
 pub(super) const PLAY_ATTEMPTS: usize = 3;
 /// Differing scripts that a run writes out whole.
 pub(super) const KEPT_SCRIPTS: usize = 1000;
+/// For a watch to deliver events that have already happened.
+pub(super) const WATCH: Duration = Duration::from_secs(20);
+/// More events than any script causes.
+pub(super) const WATCH_EVENTS: usize = 100;
+/// Expressions of one script. They share the wait for their policy to take effect.
+pub(super) const EXPRESSIONS: usize = 40;
+/// Nesting of an expression's templates. Deeper ones mostly fail before their outer parts are evaluated.
+pub(super) const EXPRESSION_DEPTH: usize = 3;
+/// Nesting of the folders of `--manifests`.
+pub(super) const FOLDER_DEPTH: usize = 32;

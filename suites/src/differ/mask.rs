@@ -2,9 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::LazyLock;
 
 use balsa_machinery::json::{items, text};
+use http::HeaderMap;
 use jiff::Timestamp;
+use regex::Regex;
 use serde_json::{Map, Value, json};
 
 use super::client::Reply;
@@ -15,6 +18,11 @@ use super::script::{Answer, Script};
 const CONTROLLED: [&str; 3] = ["apiservices", "customresourcedefinitions", "flowschemas"];
 /// The start of the year 9000. Requests use times before 2021 or after this, so that they stay visible.
 const FAR_FUTURE_SECONDS: i64 = 221_845_392_000;
+
+/// These depend on the transport, or on how a server splits its writes.
+const FRAMING_HEADERS: [&str; 4] = ["content-length", "transfer-encoding", "date", "connection"];
+const RANDOM_HEADERS: [&str; 3] =
+    ["audit-id", "x-kubernetes-pf-flowschema-uid", "x-kubernetes-pf-prioritylevel-uid"];
 
 /// The masking of one script on one server.
 pub(super) struct Mask {
@@ -47,12 +55,54 @@ impl Mask {
         let in_protobuf = protobuf::read(&reply.body, &|text| self.chosen.contains_key(text));
         let mut body = match (reply.is_success(), in_protobuf) {
             (true, Some(envelope)) => self.message(envelope),
-            (true, None) => self.object(reply.json()),
+            (true, None) => self.view(reply.json()),
             (false, Some(_)) => json!({}),
             (false, None) => failure(&reply.json()),
         };
         self.replace(&mut body);
-        Answer { code: reply.code, body }
+        if let Some(members) = body.as_object_mut().filter(|_| !reply.events.is_empty()) {
+            members.insert("events".into(), reply.events.join(" ").into());
+        }
+        Answer { code: reply.code, body, headers: Some(headers(&reply.headers)) }
+    }
+
+    /// A list becomes its only item, with the rest under `list`, so that a field has one name wherever it differs.
+    fn view(&mut self, mut body: Value) -> Value {
+        if body["kind"] == "Table" {
+            return self.table(body);
+        }
+        if !text(&body, "/kind").ends_with("List") || !body["items"].is_array() {
+            return self.object(body);
+        }
+        let mut item = body["items"].get(0).cloned().map_or_else(|| json!({}), |item| self.object(item));
+        body["items"] = items(&body, "/items").len().into();
+        body["metadata"]["resourceVersion"] = "<any>".into();
+        item["list"] = body;
+        item
+    }
+
+    fn table(&mut self, mut table: Value) -> Value {
+        static SECONDS: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\b\d+s\b").expect("a valid pattern"));
+        table["metadata"]["resourceVersion"] = "<any>".into();
+        for column in table.get_mut("columnDefinitions").and_then(Value::as_array_mut).into_iter().flatten() {
+            column["description"] = "<any>".into();
+        }
+        for row in table.get_mut("rows").and_then(Value::as_array_mut).into_iter().flatten() {
+            if let Some(object) = row.get_mut("object") {
+                *object = object["kind"].clone();
+            }
+            for cell in row.get_mut("cells").and_then(Value::as_array_mut).into_iter().flatten() {
+                if let Value::String(text) = cell {
+                    let timeless = SECONDS.replace_all(text, "<age>").into_owned();
+                    *text =
+                        self.chosen.iter().fold(timeless, |text, (value, mark)| text.replace(value, mark));
+                }
+            }
+        }
+        if self.is_controlled {
+            table["rows"] = items(&table, "/rows").len().into();
+        }
+        table
     }
 
     fn object(&mut self, mut object: Value) -> Value {
@@ -154,6 +204,26 @@ impl Mask {
     }
 }
 
+/// Warnings are listed under their subject, which is the text before the first colon.
+fn headers(all: &HeaderMap) -> Value {
+    let mut masked = Map::new();
+    for (name, value) in all.iter().filter(|(name, _)| !FRAMING_HEADERS.contains(&name.as_str())) {
+        let value = String::from_utf8_lossy(value.as_bytes());
+        match value.strip_prefix("299 - \"").filter(|_| name == "warning") {
+            Some(warning) => {
+                let subject =
+                    warning.split_once(": ").map_or(warning.trim_end_matches('"'), |(subject, _)| subject);
+                masked.insert(format!("warning {subject}"), warning.into())
+            }
+            None if RANDOM_HEADERS.contains(&name.as_str()) => {
+                masked.insert(name.to_string(), "<any>".into())
+            }
+            None => masked.insert(name.to_string(), value.into()),
+        };
+    }
+    masked.into()
+}
+
 fn keyed_entry(entry: &Value) -> (String, Value) {
     let mut rest = entry.as_object().cloned().unwrap_or_default();
     let key = ["manager", "operation", "apiVersion", "subresource"].map(|member| rest.remove(member));
@@ -182,7 +252,8 @@ mod tests {
             "metadata": { "uid": "u-1", "resourceVersion": "7", "creationTimestamp": Timestamp::now().to_string() },
             "spec": { "ports": [{ "nodePort": 30001 }, { "nodePort": 31234 }], "since": "2020-01-01T00:00:00Z" },
         });
-        let (mut mask, reply) = (Mask::new(&script), Reply { code: 200, body: service.to_string().into() });
+        let mut mask = Mask::new(&script);
+        let reply = Reply { code: 200, body: service.to_string().into(), ..Reply::default() };
         let masked = json!({
             "metadata": { "uid": "<uid>", "resourceVersion": "<new>", "creationTimestamp": "<time>" },
             "spec": { "ports": [{ "nodePort": 30001 }, { "nodePort": "<port>" }], "since": "2020-01-01T00:00:00Z" },

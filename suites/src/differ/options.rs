@@ -15,7 +15,7 @@ pub struct Options {
     /// Stop after this many requests have been compared.
     #[arg(long, default_value_t = 20_000)]
     pub(super) requests: usize,
-    /// Generate only for resources that match, such as `^apps/v1/` or `/pods$`.
+    /// Generate only for resources that match, such as `^apps/v1/` or `/pods$`. `expressions` is CEL in policies.
     #[arg(long, value_name = "REGEX")]
     pub(super) only: Option<Regex>,
     /// Minimize the scripts of this many distinct differences, the most frequent first.
@@ -24,6 +24,9 @@ pub struct Options {
     /// Replay these scripts on both servers instead of generating requests.
     #[arg(long, value_name = "SCRIPT", num_args = 1.., conflicts_with_all = ["seed", "requests", "only", "shrink"])]
     pub(super) replay: Vec<PathBuf>,
+    /// Send the YAML and JSON documents of this folder instead of generated requests. With --replay, only create its CRDs and namespaces.
+    #[arg(long, value_name = "FOLDER", conflicts_with_all = ["seed", "requests", "only"])]
+    pub(super) manifests: Option<PathBuf>,
     /// Write kube-apiserver's responses into the replayed scripts.
     #[arg(long, requires = "replay")]
     pub(super) record: bool,

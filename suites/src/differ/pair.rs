@@ -7,8 +7,8 @@ use jiff::Timestamp;
 
 use super::accepted::Accepted;
 use super::compare::{Comparison, compare};
-use super::script::Script;
-use super::server::{Binary, Server};
+use super::script::{Script, Verb};
+use super::server::{Binary, Fixture, Server};
 use super::{limits, session};
 
 pub(super) struct Pair {
@@ -26,6 +26,10 @@ impl Pair {
         Ok(Self { upstream, balsa, accepted })
     }
 
+    pub async fn install(&mut self, fixture: Fixture) -> Result<()> {
+        tokio::try_join!(self.upstream.install(fixture.clone()), self.balsa.install(fixture)).map(drop)
+    }
+
     /// Plays a script on both servers, and records upstream's answers in it.
     ///
     /// Stored times are whole seconds, and decide the order of managers and whether a write changes anything. So a script that
@@ -34,7 +38,8 @@ impl Pair {
         for _ in 1..limits::PLAY_ATTEMPTS {
             let second = Timestamp::now().as_second();
             let comparison = self.play_once(script).await?;
-            if comparison.differences.is_empty() || Timestamp::now().as_second() == second {
+            let is_timeless = script.steps[0].verb == Verb::Evaluate;
+            if comparison.differences.is_empty() || is_timeless || Timestamp::now().as_second() == second {
                 return Ok(comparison);
             }
         }

@@ -4,13 +4,14 @@ use anyhow::{Context, Result, ensure};
 
 use super::catalog::{Catalog, Resource};
 use super::generate::Generator;
+use super::manifests::Manifests;
 use super::options::Options;
 use super::pair::Pair;
 use super::report::{self, Cause, Report};
 use super::script::{Script, Verb};
 use super::server::Binary;
 use super::shrink::shrink;
-use super::{data, upstream};
+use super::{data, expressions, upstream};
 
 /// Prints the differences, and returns the number of causes that are not accepted.
 pub async fn run(options: &Options) -> Result<usize> {
@@ -18,13 +19,26 @@ pub async fn run(options: &Options) -> Result<usize> {
         Some(path) => path.clone(),
         None => upstream::build(options.go_output.as_deref().context("--go-output is missing")?).await?,
     };
-    let (upstream, balsa) = (Binary::Upstream(kube_apiserver), Binary::Balsa(options.balsa.clone()));
-    let mut pair = Pair::start(upstream, balsa, &options.data).await?;
+    let manifests = options.manifests.as_deref().map(Manifests::read).transpose()?;
+    let mut pair =
+        Pair::start(Binary::Upstream(kube_apiserver), Binary::Balsa(options.balsa.clone()), &options.data)
+            .await?;
     if !options.replay.is_empty() {
+        if let Some(manifests) = &manifests {
+            manifests.prepare(&mut pair).await?;
+        }
         return replay(&mut pair, options).await;
     }
-    let report = explore(&mut pair, options).await?;
-    let folder = options.output.join(format!("seed-{}", options.seed));
+    let (name, report) = match &manifests {
+        Some(manifests) => ("manifests".to_owned(), manifests.play(&mut pair).await?),
+        None => (format!("seed-{}", options.seed), explore(&mut pair, options).await?),
+    };
+    let folder = options.output.join(&name);
+    let context = options
+        .manifests
+        .iter()
+        .map(|folder| format!(" --manifests {}", folder.display()))
+        .collect::<String>();
     std::fs::create_dir_all(&folder).with_context(|| format!("create {}", folder.display()))?;
     let causes = report.causes();
     for (rank, cause) in causes.iter().enumerate() {
@@ -33,12 +47,12 @@ pub async fn run(options: &Options) -> Result<usize> {
         script.comments.insert(0, cause.difference.cause.clone());
         let path = folder.join(format!("{}.txt", rank + 1));
         script.write(&path)?;
-        println!("{}\n  REPLAY    ./dev differ --replay {}", cause.describe(), path.display());
+        println!("{}\n  REPLAY    ./dev differ{context} --replay {}", cause.describe(), path.display());
     }
     for (script, number) in report.kept.iter().zip(1..) {
         script.write(&folder.join(format!("whole-{number}.txt")))?;
     }
-    println!("seed {}\n{}", options.seed, report.summary());
+    println!("{name}\n{}", report.summary());
     Ok(causes.len())
 }
 
@@ -47,8 +61,13 @@ async fn explore(pair: &mut Pair, options: &Options) -> Result<Report> {
     let values = data::read(&options.data, "values.yaml")?;
     let Catalog { mut resources, schemas } =
         Catalog::discover(&mut pair.upstream.client, &options.data).await?;
-    resources.retain(|resource| options.only.as_ref().is_none_or(|only| only.is_match(&resource.id)));
-    ensure!(!resources.is_empty(), "--only matches no resource: they are named like apps/v1/deployments");
+    let templates = data::read(&options.data, "expressions.yaml")?;
+    let is_chosen = |id: &str| options.only.as_ref().is_none_or(|only| only.is_match(id));
+    resources.retain(|resource| is_chosen(&resource.id));
+    // `None` is the turn of the expressions.
+    let turns: Vec<_> =
+        resources.iter().map(Some).chain(is_chosen(expressions::ID).then_some(None)).collect();
+    ensure!(!turns.is_empty(), "--only matches no resource: they are named like apps/v1/deployments");
     let mut report = Report::default();
     for resource in &resources {
         let mut script = Generator::valid(resource);
@@ -57,11 +76,15 @@ async fn explore(pair: &mut Pair, options: &Options) -> Result<Report> {
         report.add(&script, comparison);
     }
     let mut generator = Generator::new(&schemas, &values, options.seed);
-    for resource in resources.iter().cycle() {
+    for turn in turns.iter().cycle() {
         if report.requests >= options.requests {
             break;
         }
-        let (mut script, thousands) = (generator.random(resource), report.requests / 1000);
+        let thousands = report.requests / 1000;
+        let mut script = match turn {
+            Some(resource) => generator.random(resource),
+            None => generator.expressions(&templates),
+        };
         let comparison = pair.play(&mut script).await?;
         report.add(&script, comparison);
         if report.requests / 1000 > thousands {

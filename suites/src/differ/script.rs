@@ -6,6 +6,8 @@ use std::path::Path;
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
+use super::yaml;
+
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Script {
     pub comments: Vec<String>,
@@ -23,6 +25,12 @@ pub(super) struct Step {
     pub query: String,
     /// `VERB` or `VERB/SUBRESOURCE`: the only right of the sender. Empty for the administrator.
     pub right: String,
+    /// The form of the answer, one of [`FORMS`]. Empty for JSON.
+    pub form: String,
+    /// The transport of a watch, one of [`TRANSPORTS`]. Empty for HTTP/1.1.
+    pub transport: String,
+    /// The style in which the body is sent as YAML. Empty for JSON.
+    pub yaml: String,
     /// Null if there is none.
     pub body: Value,
     /// What kube-apiserver answered.
@@ -36,7 +44,12 @@ pub(super) struct Step {
 pub(super) struct Answer {
     pub code: u16,
     pub body: Value,
+    /// None in a script that was recorded without them.
+    pub headers: Option<Value>,
 }
+
+pub(super) const FORMS: [&str; 4] = ["table", "metadata", "yaml", "protobuf"];
+pub(super) const TRANSPORTS: [&str; 2] = ["http2", "websocket"];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verb {
@@ -54,9 +67,15 @@ pub(super) enum Verb {
     Delete,
     Get,
     GetProtobuf,
+    /// The collection, narrowed to the object.
+    List,
+    /// The object's events, from before its creation or from the query's `resourceVersion`.
+    Watch,
+    /// The body is a CEL expression, for an admission policy.
+    Evaluate,
 }
 
-const VERBS: [(Verb, &str); 11] = [
+const VERBS: [(Verb, &str); 14] = [
     (Verb::Create, "create"),
     (Verb::Replace, "replace"),
     (Verb::Update, "update"),
@@ -68,6 +87,9 @@ const VERBS: [(Verb, &str); 11] = [
     (Verb::Delete, "delete"),
     (Verb::Get, "get"),
     (Verb::GetProtobuf, "get-protobuf"),
+    (Verb::List, "list"),
+    (Verb::Watch, "watch"),
+    (Verb::Evaluate, "evaluate"),
 ];
 
 impl Script {
@@ -116,7 +138,11 @@ impl Script {
             (">", rest) => {
                 let (code, body) = split_word(rest, ' ');
                 let step = self.steps.last_mut().context("an answer stands before the first request")?;
-                step.recorded = Some(Answer { code: code.parse()?, body: serde_json::from_str(body)? });
+                step.recorded = Some(Answer::new(code.parse()?, serde_json::from_str(body)?));
+            }
+            (">>", headers) => {
+                let answer = self.steps.last_mut().and_then(|step| step.recorded.as_mut());
+                answer.context("headers stand before their answer")?.headers = serde_json::from_str(headers)?;
             }
             (verb, rest) => self.steps.push(Step::parse(verb, rest)?),
         }
@@ -126,18 +152,34 @@ impl Script {
 
 impl Step {
     pub fn new(verb: Verb, body: Value) -> Self {
-        let [subresource, query, right, change] = [(); 4].map(|()| String::new());
-        Self { verb, subresource, query, right, body, recorded: None, change }
+        let [subresource, query, right, form, transport, yaml, change] = Default::default();
+        Self { verb, subresource, query, right, form, transport, yaml, body, recorded: None, change }
+    }
+
+    pub fn is_protobuf(&self) -> bool {
+        self.verb == Verb::GetProtobuf || self.form == "protobuf"
+    }
+
+    /// Whether it reads in another way what a plain `get` reads.
+    pub fn is_view(&self) -> bool {
+        matches!(self.verb, Verb::GetProtobuf | Verb::List | Verb::Watch) || !self.form.is_empty()
     }
 
     pub fn is_dry_run(&self) -> bool {
-        self.query.contains("dryRun=All") || self.body.get("dryRun").is_some()
+        self.query.contains("dryRun=All") || self.body.get("dryRun").is_some() || self.verb == Verb::Evaluate
     }
 
     /// The request without its body.
     pub fn head(&self) -> String {
         let verb = VERBS.iter().find(|(verb, _)| *verb == self.verb).expect("every verb is listed").1;
-        let words = [(" /", &self.subresource), (" ?", &self.query), (" as=", &self.right)];
+        let words = [
+            (" /", &self.subresource),
+            (" ?", &self.query),
+            (" as=", &self.right),
+            (" in=", &self.form),
+            (" via=", &self.transport),
+            (" yaml=", &self.yaml),
+        ];
         let words = words.into_iter().filter(|(_, word)| !word.is_empty());
         words.fold(verb.to_owned(), |head, (mark, word)| head + mark + word)
     }
@@ -145,11 +187,25 @@ impl Step {
     fn parse(verb: &str, mut rest: &str) -> Result<Self> {
         let known = VERBS.iter().find(|(_, name)| *name == verb);
         let mut step = Self::new(known.with_context(|| format!("unknown verb {verb:?}"))?.0, Value::Null);
-        for (mark, field) in [("/", &mut step.subresource), ("?", &mut step.query), ("as=", &mut step.right)]
-        {
+        let fields = [
+            ("/", &mut step.subresource),
+            ("?", &mut step.query),
+            ("as=", &mut step.right),
+            ("in=", &mut step.form),
+            ("via=", &mut step.transport),
+            ("yaml=", &mut step.yaml),
+        ];
+        for (mark, field) in fields {
             if let Some(marked) = rest.strip_prefix(mark) {
                 let (word, after) = split_word(marked, ' ');
                 (*field, rest) = (word.to_owned(), after);
+            }
+        }
+        let styles = [&yaml::GENERATED_STYLES[..], &[yaml::VERBATIM]].concat();
+        for (word, known) in [(&step.form, &FORMS[..]), (&step.transport, &TRANSPORTS), (&step.yaml, &styles)]
+        {
+            if !word.is_empty() && !known.contains(&word.as_str()) {
+                bail!("{word:?} is none of {}", known.join(", "));
             }
         }
         if !rest.is_empty() {
@@ -160,8 +216,12 @@ impl Step {
 }
 
 impl Answer {
+    pub fn new(code: u16, body: Value) -> Self {
+        Self { code, body, headers: None }
+    }
+
     pub fn is_success(&self) -> bool {
-        (200..300).contains(&self.code)
+        (100..300).contains(&self.code)
     }
 }
 
@@ -174,8 +234,9 @@ impl fmt::Display for Script {
                 Value::Null => writeln!(out, "{}", step.head())?,
                 body => writeln!(out, "{} {body}", step.head())?,
             }
-            if let Some(Answer { code, body }) = &step.recorded {
+            if let Some(Answer { code, body, headers }) = &step.recorded {
                 writeln!(out, "> {code} {body}")?;
+                headers.iter().try_for_each(|headers| writeln!(out, ">> {headers}"))?;
             }
         }
         Ok(())
@@ -193,7 +254,8 @@ mod tests {
     #[test]
     fn a_script_prints_as_it_was_parsed() {
         let text = "# Why.\nobject /apis/apps/v1/namespaces/a/deployments web\n\
-                    merge-patch /scale ?dryRun=All as=patch/scale {\"a\":\"b c\"}\n> 200 {\"a\":1}\nget\n";
+                    merge-patch /scale ?dryRun=All as=patch/scale {\"a\":\"b c\"}\n> 200 {\"a\":1}\n>> {\"vary\":\"a\"}\n\
+                    watch in=table via=websocket\n";
         let script = Script::parse(text).unwrap();
         assert_eq!((script.group(), script.resource()), ("apps", "deployments"));
         assert_eq!((&*script.steps[0].subresource, &*script.steps[0].right), ("scale", "patch/scale"));

@@ -18,8 +18,8 @@ use tokio::time::Instant;
 use super::client::{Client, Request};
 use super::{data, limits};
 
-/// Both servers get these flags. Generated webhooks and policies are stored but never run: a server must call no URL
-/// that the generator made up, and one script must not change the answers to the next.
+/// Both servers get these flags. Webhooks are stored but never run: a server must call no URL that the generator made up.
+/// A generated policy has no binding, so it does not change the answers to the next script.
 const FLAGS: &[&str] = &[
     "--bind-address=127.0.0.1",
     "--advertise-address=127.0.0.1",
@@ -29,7 +29,7 @@ const FLAGS: &[&str] = &[
     "--service-cluster-ip-range=10.96.0.0/16",
     "--service-account-issuer=https://issuer.invalid",
     "--enable-admission-plugins=NodeRestriction",
-    "--disable-admission-plugins=MutatingAdmissionWebhook,ValidatingAdmissionWebhook,MutatingAdmissionPolicy,ValidatingAdmissionPolicy",
+    "--disable-admission-plugins=MutatingAdmissionWebhook,ValidatingAdmissionWebhook,MutatingAdmissionPolicy",
 ];
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
 
@@ -42,8 +42,10 @@ pub(super) enum Binary {
 
 pub(super) struct Server {
     pub client: Client,
+    pub data: PathBuf,
     binary: Binary,
-    data: PathBuf,
+    /// What `install` has created.
+    installed: Vec<Fixture>,
     /// The users that `grant` has made.
     users: BTreeSet<String>,
     // Fields drop in this order: the processes stop before their ports and their folder go.
@@ -60,14 +62,24 @@ pub(super) struct Right<'a> {
     pub subresource: &'a str,
 }
 
-/// An entry of `setup.yaml`.
-#[derive(Deserialize)]
+/// An object that outlives scripts, such as an entry of `setup.yaml`.
+#[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Fixture {
-    collection: String,
-    object: Value,
+pub(super) struct Fixture {
+    pub collection: String,
+    pub object: Value,
     /// A path that is served once the object has taken effect.
-    serves: Option<String>,
+    pub serves: Option<String>,
+}
+
+impl Fixture {
+    pub fn named(collection: &str, name: &str) -> Self {
+        Self {
+            collection: collection.to_owned(),
+            object: json!({ "metadata": { "name": name } }),
+            serves: None,
+        }
+    }
 }
 
 impl Server {
@@ -91,17 +103,41 @@ impl Server {
             Process::start(store.current_dir(&folder), &folder.path().join("store.log"))?,
             Process::start(apiserver.current_dir(&folder), &folder.path().join("apiserver.log"))?,
         ];
-        let (client, data, users) = (Client::new(port, token), data.to_owned(), BTreeSet::new());
-        let mut server = Self { client, binary, data, users, processes, _ports: ports, _folder: folder };
+        let mut server = Self {
+            client: Client::new(port, token),
+            data: data.to_owned(),
+            binary,
+            installed: Vec::new(),
+            users: BTreeSet::new(),
+            processes,
+            _ports: ports,
+            _folder: folder,
+        };
         server.wait_until_ready().await?;
-        server.create_fixtures().await?;
+        for fixture in data::read::<Vec<Fixture>>(data, "setup.yaml")? {
+            server.create(&fixture).await?;
+        }
         Ok(server)
     }
 
-    /// Replaces the server by a new one on an empty store.
+    /// Replaces the server by a new one that holds only the fixtures.
     pub async fn reset(&mut self) -> Result<()> {
         self.processes.clear();
+        let installed = std::mem::take(&mut self.installed);
         *self = Self::start(self.binary.clone(), &self.data).await?;
+        for fixture in installed {
+            self.install(fixture).await?;
+        }
+        Ok(())
+    }
+
+    /// Does nothing if the server refuses the object, because it exists or is invalid.
+    pub async fn install(&mut self, fixture: Fixture) -> Result<()> {
+        let dry_run = format!("{}?dryRun=All", fixture.collection);
+        if self.client.send(&Request::new(Method::POST, &dry_run, &fixture.object)).await?.is_success() {
+            self.create(&fixture).await?;
+            self.installed.push(fixture);
+        }
         Ok(())
     }
 
@@ -150,12 +186,10 @@ impl Server {
         Ok(())
     }
 
-    async fn create_fixtures(&mut self) -> Result<()> {
-        for fixture in data::read::<Vec<Fixture>>(&self.data, "setup.yaml")? {
-            self.client.expect(&Request::new(Method::POST, &fixture.collection, &fixture.object)).await?;
-            if let Some(path) = &fixture.serves {
-                self.client.wait(&Request::get(path), |_| true).await?;
-            }
+    async fn create(&mut self, fixture: &Fixture) -> Result<()> {
+        self.client.expect(&Request::new(Method::POST, &fixture.collection, &fixture.object)).await?;
+        if let Some(path) = &fixture.serves {
+            self.client.wait(&Request::get(path), |_| true).await?;
         }
         Ok(())
     }

@@ -1,18 +1,20 @@
 //! Plays one script on one server, and then removes the objects that it created.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
 use balsa_machinery::json::{items, text};
 use http::Method;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 
-use super::client::{JSON, MERGE_PATCH, PROTOBUF, Reply, Request};
+use super::client::{JSON, MERGE_PATCH, PROTOBUF, Reply, Request, YAML};
 use super::mask::Mask;
+use super::policy::Policy;
 use super::script::{Answer, Script, Step, Verb, split_word};
 use super::server::{Right, Server};
-use super::{edit, limits};
+use super::watch::{self, Event};
+use super::{data, edit, limits, yaml};
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
 
@@ -22,24 +24,35 @@ struct Session<'a> {
     /// The path of the object that requests name.
     object: String,
     created: BTreeSet<String>,
+    /// The `resourceVersion` with which the object was first created.
+    first_version: Option<u64>,
+    /// The replies to the script's remaining `evaluate` requests.
+    evaluated: VecDeque<Reply>,
 }
 
 /// One answer for each step. The server is left as it was found, by a restart if nothing else helps.
 pub(super) async fn play(server: &mut Server, script: &Script) -> Result<Vec<Answer>> {
     let object = object_path(script, &script.name);
-    let mut session = Session { server, script, object, created: BTreeSet::new() };
+    let mut session = Session {
+        server,
+        script,
+        object,
+        created: BTreeSet::new(),
+        first_version: None,
+        evaluated: VecDeque::new(),
+    };
     let (mut mask, mut answers) = (Mask::new(script), Vec::new());
     for step in &script.steps {
         answers.push(match session.send(step).await {
             Ok(reply) => mask.answer(&reply),
-            Err(error) => Answer { code: 0, body: json!({ "message": format!("{error:#}") }) },
+            Err(error) => Answer::new(0, json!({ "message": format!("{error:#}") })),
         });
     }
     if let Err(error) = session.clean_up().await {
         eprintln!("restarting a server ({error:#}) after this script:\n{script}");
         // An object that cannot be deleted, or a crash, must show as a difference.
         if let Some(last) = answers.last_mut() {
-            *last = Answer { code: 0, body: json!({ "message": format!("the clean-up failed: {error:#}") }) };
+            *last = Answer::new(0, json!({ "message": format!("the clean-up failed: {error:#}") }));
         }
         server.reset().await?;
     }
@@ -48,6 +61,11 @@ pub(super) async fn play(server: &mut Server, script: &Script) -> Result<Vec<Ans
 
 impl Session<'_> {
     async fn send(&mut self, step: &Step) -> Result<Reply> {
+        match step.verb {
+            Verb::Evaluate => return self.evaluate().await,
+            Verb::Watch => return self.watch(step).await,
+            _ => {}
+        }
         let mut reply = self.send_once(step).await?;
         for _ in 1..limits::UPDATE_ATTEMPTS {
             if reply.code == 409 && matches!(step.verb, Verb::Update | Verb::UpdateProtobuf) {
@@ -60,13 +78,48 @@ impl Session<'_> {
             // A review stores nothing, and has neither unless it repeats the request.
             if has("/name") && has("/resourceVersion") && !step.is_dry_run() {
                 self.object = object_path(self.script, text(&object, "/metadata/name"));
-                self.created.insert(self.object.clone());
+                if self.created.insert(self.object.clone()) {
+                    self.first_version = text(&object, "/metadata/resourceVersion").parse().ok();
+                }
                 if self.script.resource() == "customresourcedefinitions" {
                     self.await_names().await?;
                 }
             }
         }
         Ok(reply)
+    }
+
+    async fn evaluate(&mut self) -> Result<Reply> {
+        if self.evaluated.is_empty() {
+            let policy: Policy = data::read(&self.server.data, "policy.yaml")?;
+            self.created.extend(policy.objects());
+            self.evaluated = policy.evaluate(&mut self.server.client, self.script).await?.into();
+        }
+        self.evaluated.pop_front().context("an expression has no reply")
+    }
+
+    /// Reads up to the event of the object's present state. Without any such event, the reply is that of a `get`.
+    async fn watch(&mut self, step: &Step) -> Result<Reply> {
+        let present = self.server.client.send(&Request::get(&self.object)).await?;
+        let has_history = !step.query.contains("resourceVersion=");
+        let Some(first) = self.first_version.filter(|_| has_history || present.is_success()) else {
+            return Ok(present);
+        };
+        let start = if has_history { format!("&resourceVersion={}", first - 1) } else { String::new() };
+        let path = format!("{}&watch=true{start}", self.narrowed_collection(step));
+        let request = Request { accept: accepted_type(step), ..Request::get(&path) };
+        let last = present.json()["metadata"]["resourceVersion"].as_str().map(str::to_owned);
+        let is_last = |event: &Event| match last {
+            Some(_) => event.resource_version() == last,
+            None => event.kind == "DELETED",
+        };
+        let reading = watch::read(&self.server.client, &request, &step.transport, is_last);
+        tokio::time::timeout(limits::WATCH, reading).await.context("the last event did not come")?
+    }
+
+    fn narrowed_collection(&self, step: &Step) -> String {
+        let name = self.object.rsplit('/').next().unwrap_or_default();
+        format!("{}?fieldSelector=metadata.name%3D{name}&{}", self.script.collection, step.query)
     }
 
     /// The scope and kind of a definition become immutable when it is established, so the next request waits for that.
@@ -94,9 +147,13 @@ impl Session<'_> {
             (_, subresource) => format!("{}/{subresource}", self.object),
         };
         let (method, content_type) = method_and_content_type(step.verb);
-        let mut request = Request { content_type, ..Request::new(method, &path, &step.body) };
-        if step.verb == Verb::GetProtobuf {
-            request.accept = PROTOBUF;
+        let mut request =
+            Request { content_type, accept: accepted_type(step), ..Request::new(method, &path, &step.body) };
+        if !step.yaml.is_empty() {
+            request.body = yaml::write(&step.body, &step.yaml).into();
+            if content_type == JSON {
+                request.content_type = YAML;
+            }
         }
         if matches!(step.verb, Verb::Update | Verb::UpdateProtobuf) {
             let read =
@@ -111,7 +168,9 @@ impl Session<'_> {
                 request.body = object.to_string().into();
             }
         }
-        if !step.query.is_empty() {
+        if step.verb == Verb::List {
+            request.path = self.narrowed_collection(step);
+        } else if !step.query.is_empty() {
             request.path = format!("{path}?{}", step.query);
         }
         if !step.right.is_empty() {
@@ -162,7 +221,20 @@ fn method_and_content_type(verb: Verb) -> (Method, &'static str) {
         Verb::JsonPatch => (Method::PATCH, "application/json-patch+json"),
         Verb::Apply => (Method::PATCH, "application/apply-patch+yaml"),
         Verb::Delete => (Method::DELETE, JSON),
-        Verb::Get | Verb::GetProtobuf => (Method::GET, JSON),
+        Verb::Get | Verb::GetProtobuf | Verb::List | Verb::Watch | Verb::Evaluate => (Method::GET, JSON),
+    }
+}
+
+fn accepted_type(step: &Step) -> &'static str {
+    match step.form.as_str() {
+        _ if step.is_protobuf() => PROTOBUF,
+        "table" => "application/json;as=Table;v=v1;g=meta.k8s.io",
+        "metadata" if step.verb == Verb::List => {
+            "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io"
+        }
+        "metadata" => "application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io",
+        "yaml" => YAML,
+        _ => JSON,
     }
 }
 

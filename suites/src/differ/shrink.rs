@@ -13,12 +13,14 @@ pub(super) async fn shrink(
     shows_cause: impl AsyncFnMut(&mut Script) -> Result<bool>,
 ) -> Result<Script> {
     let mut shrinker = Shrinker { script, shows_cause, tries_left: limits::SHRINK_TRIES };
+    shrinker.attempt(|steps| drop(steps.drain(..steps.len().saturating_sub(1)))).await?;
     for at in (0..shrinker.script.steps.len().saturating_sub(1)).rev() {
         shrinker.attempt(|steps| drop(steps.remove(at))).await?;
     }
     for at in (0..shrinker.script.steps.len()).rev() {
         shrinker.attempt(|steps| steps[at].query.clear()).await?;
         shrinker.attempt(|steps| steps[at].right.clear()).await?;
+        shrinker.attempt(|steps| steps[at].yaml.clear()).await?;
         // Last child first, so that removing an item of a list leaves the waiting pointers valid.
         let mut waiting = pointers("", &shrinker.script.steps[at].body);
         while let Some(pointer) = waiting.pop() {

@@ -1,0 +1,289 @@
+# Templates of CEL expressions, by the type of their value. `$TYPE` stands for another expression. policy.yaml has the variables.
+# No template depends on the order of a map's keys.
+printable: [$bool, $bool, $bool, $int, $int, $string, $string, $uint, string($double), $ints, $strings, $map, $dyn, string($duration), string($time), type($dyn), "1"]
+bool:
+- "true"
+- "false"
+- has(object.spec.replicas)
+- has(object.spec.paused)
+- has(object.status.replicas)
+- has(object.metadata.annotations)
+- has(variables.one)
+- has(variables.absent)
+- has(request.name)
+- has(request.subResource)
+- has(namespaceObject.metadata.annotations)
+- has(params.data.limit)
+- oldObject == null
+- request.dryRun
+- "!$bool"
+- ($bool && $bool)
+- ($bool || $bool)
+- "($bool ? $bool : $bool)"
+- ($int < $int)
+- ($int == $int)
+- ($int <= $double)
+- ($uint > $int)
+- ($double >= $double)
+- ($string < $string)
+- ($dyn == $dyn)
+- ($dyn != $dyn)
+- ($dyn < $dyn)
+- ($time < $time)
+- ($duration > $duration)
+- ($ints == $ints)
+- ($map == $map)
+- ($int in $ints)
+- ($string in $strings)
+- ($string in $map)
+- ($dyn in $dyn)
+- has($dyn.name)
+- bool($string)
+- $string.contains($string)
+- $string.startsWith($string)
+- $string.endsWith($string)
+- $string.matches($pattern)
+- $ints.all(x, x > $int)
+- $ints.exists(x, 6 / x == $int)
+- $ints.exists_one(x, x == $int)
+- $ints.all(i, x, i < x)
+- $map.exists(k, v, k == $string && v > 0)
+- $ints.isSorted()
+- $strings.isSorted()
+- sets.contains($ints, $ints)
+- sets.intersects($strings, $strings)
+- sets.equivalent($ints, $ints)
+- $optional.hasValue()
+- ($optional == $optional)
+- variables.containers.all(c, c.?securityContext.?privileged.orValue(false) == $bool)
+- variables.containers.exists(c, has(c.resources.limits) && $string in c.resources.limits)
+- isURL($urltext)
+- isIP($iptext)
+- isCIDR($cidrtext)
+- ip.isCanonical($iptext)
+- ip($iptext).isLoopback()
+- ip($iptext).isGlobalUnicast()
+- ip($iptext).isLinkLocalUnicast()
+- cidr($cidrtext).containsIP($iptext)
+- cidr($cidrtext).containsCIDR($cidrtext)
+- isQuantity($quantitytext)
+- $quantity.isInteger()
+- $quantity.isLessThan($quantity)
+- ($quantity == $quantity)
+- isSemver($versiontext)
+- isSemver($versiontext, true)
+- semver($versiontext).isGreaterThan(semver($versiontext, true))
+- $format.validate($string).hasValue()
+- format.named($string).hasValue()
+int:
+- "0"
+- "1"
+- "2"
+- (-1)
+- "7"
+- "9223372036854775807"
+- (-9223372036854775808)
+- variables.one
+- object.spec.replicas
+- ($int + $int)
+- ($int - $int)
+- ($int * $int)
+- ($int / $int)
+- ($int % $int)
+- (-$int)
+- int($string)
+- int($double)
+- int($uint)
+- int($time)
+- int($dyn)
+- size($string)
+- size(bytes($string))
+- $ints.size()
+- size($map)
+- size($dyn)
+- $ints[$small]
+- $map[$string]
+- $ints.sum()
+- $ints.min()
+- $ints.max()
+- $ints.indexOf($int)
+- $strings.lastIndexOf($string)
+- $string.indexOf($string)
+- $string.indexOf($string, $small)
+- $string.lastIndexOf($string)
+- $optional.orValue($int)
+- $optional.value()
+- $time.getDayOfWeek()
+- $time.getDayOfYear($zone)
+- $time.getHours($zone)
+- $time.getMonth()
+- $duration.getMinutes()
+- $duration.getMilliseconds()
+- ip($iptext).family()
+- cidr($cidrtext).prefixLength()
+- $quantity.asInteger()
+- sign($quantity)
+- $quantity.compareTo($quantity)
+- semver($versiontext, true).minor()
+small: ["0", "1", "2", "3", (-1), "9"]
+uint: [0u, 3u, 18446744073709551615u, ($uint + $uint), ($uint - $uint), ($uint * $uint), ($uint % $uint), uint($int), uint($double), uint($string)]
+double:
+- "0.0"
+- "1.5"
+- "2.0"
+- (-2.5)
+- "1e21"
+- "1e-7"
+- "9223372036854775808.0"
+- ($double + $double)
+- ($double * $double)
+- ($double / $double)
+- double($int)
+- double($string)
+- $quantity.asApproximateFloat()
+- "[$double, $double].sum()"
+string:
+- "''"
+- "'a'"
+- "'app'"
+- "'cpu'"
+- "'a,b,,c'"
+- "' Ab c '"
+- "'12'"
+- "'-1.5e3'"
+- "'true'"
+- "'dns1123Label'"
+- "'2020-01-02'"
+- "'åß€'"
+- r'a\nb'
+- "'a/b~c'"
+- variables.word
+- request.operation
+- request.userInfo.username
+- request.resource.resource
+- namespaceObject.metadata.name
+- params.data.registry
+- object.kind
+- object.spec.strategy.type
+- variables.containers[$small].image
+- ($string + $string)
+- string($int)
+- string($double)
+- string($bool)
+- string($dyn)
+- string(bytes($string))
+- $string.charAt($small)
+- $string.lowerAscii()
+- $string.upperAscii()
+- $string.trim()
+- $string.replace($string, $string)
+- $string.replace($string, $string, $small)
+- $string.substring($small)
+- $string.substring($small, $small)
+- $string.find($pattern)
+- $strings.join()
+- $strings.join($string)
+- $strings[$small]
+- strings.quote($string)
+- "'%d and %s'.format([$int, $dyn])"
+- "'%.2f %e'.format([$double, $double])"
+- "'%x %b %o'.format([$int, $uint, $int])"
+- object.metadata.labels[?$string].orValue($string)
+- url($urltext).getHost()
+- url($urltext).getHostname()
+- url($urltext).getPort()
+- url($urltext).getScheme()
+- url($urltext).getEscapedPath()
+- string(ip($iptext))
+- string(cidr($cidrtext).masked())
+- string(cidr($cidrtext).ip())
+ints:
+- "[1, 2, 3]"
+- "[3, 0, 3, -1]"
+- "[1].filter(x, false)"
+- "[$int, $int]"
+- "[?$optional, $int]"
+- ($ints + $ints)
+- $ints.map(x, x * $int)
+- $ints.map(x, x > $int, x + 1)
+- $ints.filter(x, x != $int)
+- $ints.transformList(i, x, i + x)
+- $ints.sort()
+- $ints.sortBy(x, -x)
+- $ints.reverse()
+- $ints.distinct()
+- $ints.slice($small, $small)
+- "[$ints, $ints].flatten()"
+- lists.range($small)
+- "[$optional, $optional].unwrapOpt()"
+strings:
+- "['b', 'a']"
+- request.userInfo.groups
+- variables.containers.map(c, c.name)
+- "[$string, $string]"
+- $string.split($string)
+- $string.split($string, $small)
+- $string.findAll($pattern)
+- $string.findAll($pattern, $small)
+- $strings.sort()
+- $strings.distinct()
+- $map.map(k, k).sort()
+- url($urltext).getQuery()['a']
+map:
+- "{'a': 1, 'app': 2}"
+- "{$string: $int}"
+- "{'a': $int, ?'b': $optional}"
+- $map.transformMap(k, v, v + $int)
+- "$ints.transformMapEntry(i, x, {string(x): i})"
+optional:
+- optional.of(1)
+- variables.?one
+- variables.maybe
+- object.spec.?replicas
+- object.?absent.?deeper
+- optional.ofNonZeroValue($int)
+- $optional.or($optional)
+- $optional.optMap(x, x + $int)
+- $optional.optFlatMap(x, $optional)
+- $ints[?$small]
+- $map[?$string]
+- $ints.first()
+- $ints.last()
+dyn:
+- dyn(null)
+- object.spec.replicas
+- object.spec.selector
+- object.spec.strategy.rollingUpdate.maxSurge
+- object.spec.template.spec.containers[0].resources
+- object.spec.template.spec.containers[1].args
+- object.spec.template.metadata
+- object.status
+- object.spec.absent
+- oldObject
+- params.data
+- variables.absent
+- variables.containers[0]
+- request.options
+- dyn(request.kind)
+- dyn(namespaceObject.spec)
+- dyn(variables).one
+- dyn(variables)['word']
+- dyn($int)
+- dyn($uint)
+- dyn($double)
+- dyn($string)
+- dyn($ints)
+- dyn($map)
+- dyn($dyn + $dyn)
+- dyn($dyn[$dyn])
+time: ["timestamp('2020-02-29T23:30:00Z')", "timestamp('2020-01-02T03:04:05.678+02:00')", "timestamp('9999-12-31T23:59:59Z')", timestamp($int), ($time + $duration), ($time - $duration)]
+duration: ["duration('1h30m')", "duration('-1.5s')", "duration('2562047h')", "duration('1d')", ($duration + $duration), ($time - $time)]
+zone: ["'UTC'", "'+05:30'", "'-08:00'", "'America/New_York'", "'Nowhere'"]
+pattern: ["'^a'", "'[a-z]+'", "r'\\d+'", "''", "'(?i)AB'", "'a*'", "'('", "r'\\pL'"]
+urltext: ["'https://a.test:80/b c?a=1&a=2#d'", "'/path'", "'http://[::1]/'", "'a.test'", "'mailto:a@a.test'", "'HTTP://u:p@A.test/%2F'", "'http://a.test:x'"]
+iptext: ["'192.0.2.1'", "'127.0.0.1'", "'2001:DB8::1'", "'::ffff:1.2.3.4'", "'fe80::1'", "'fe80::1%eth0'", "'010.0.0.1'", "'a'"]
+cidrtext: ["'192.0.2.0/24'", "'192.0.2.1/16'", "'::/0'", "'2001:db8::/32'", "'0.0.0.0/0'", "'192.0.2.0/33'", "'192.0.2.0'"]
+quantitytext: ["'1'", "'500m'", "'1Gi'", "'1e3'", "'-1.5k'", "'0.0001'", "'9Ei'", "'1K'", "''", "variables.containers[0].resources.limits.cpu"]
+quantity: ["quantity('2')", quantity($quantitytext), $quantity.add($quantity), $quantity.sub($int)]
+versiontext: ["'1.2.3'", "'v1.2'", "'1.2.3-rc.1'", "'1.2.3+b'", "'01.2.3'", "'1'"]
+format: [format.dns1123Label(), format.dns1123Subdomain(), format.qualifiedName(), format.labelValue(), format.uri(), format.uuid(), format.byte(), format.date(), format.datetime()]
