@@ -1,17 +1,19 @@
 #!/usr/bin/env bash
-# Operates the control plane m1 and the worker w1.
+# Operates the machines: the control plane m1 and the worker w1, unless a script sets MACHINES.
 
 export KUBECONFIG=/var/lib/balsa/kubeconfig
 PATIENCE=240
+MACHINES=(m1 w1)
+# The control plane on which kubectl and Helm run.
+ADMIN=m1
+# The first process of each machine that has power.
+declare -A INIT
 
 # on MACHINE COMMAND...
-on() {
-  local init=INIT_$1
-  HOME=$SCRATCH nsenter --target="${!init}" --net --mount --pid --uts -- "${@:2}"
-}
+on() { HOME=$SCRATCH nsenter --target="${INIT[$1]}" --net --mount --pid --uts -- "${@:2}"; }
 
-kubectl() { on m1 "$WORK/bin/kubectl" "$@"; }
-helm() { on m1 "$WORK/bin/helm" "$@" --wait; }
+kubectl() { on "$ADMIN" "$WORK/bin/kubectl" "$@"; }
+helm() { on "$ADMIN" "$WORK/bin/helm" "$@" --wait; }
 
 # says TEXT COMMAND...: waits until the command prints the text.
 says() {
@@ -25,20 +27,57 @@ says() {
   done
 }
 
-# Manifests write to /etc/cni and /opt/cni, so each machine gets its own /etc and /opt.
-prepare_machines() {
-  local machine
-  for machine in m1 w1; do
-    on $machine sh -ec '
-      ip route replace default dev eth0
-      for top in etc opt; do
-        mkdir /run/$top-upper /run/$top-work
-        mount -t overlay overlay -o lowerdir=/$top,upperdir=/run/$top-upper,workdir=/run/$top-work /$top
-      done
-      for own in /etc/balsa /etc/cni /opt/cni; do mkdir -p $own; mount -t tmpfs own $own; done
-      rm -f /etc/resolv.conf; echo "search cluster.local" >/etc/resolv.conf'
-  done
+# differs OLD COMMAND...: prints "changed" if the command succeeds and prints something else.
+differs() {
+  local new
+  new=$("${@:2}") && [ -n "$new" ] && [ "$new" != "$1" ] && echo "changed to $new"
 }
+
+# address MACHINE
+address() {
+  local index
+  for index in "${!MACHINES[@]}"; do
+    if [ "${MACHINES[index]}" = "$1" ]; then echo "10.214.0.$((index + 1))"; return; fi
+  done
+  echo "there is no machine \"$1\"" >&2
+  return 1
+}
+
+# power_on MACHINE: boots it, but does not start Balsa.
+power_on() {
+  local address
+  address=$(address "$1")
+  echo "on $1 ${address##*.}" >&"$RUNNER"
+  read -r -u "$RUNNER" "INIT[$1]"
+  # Manifests write to /etc/cni and /opt/cni, so each machine gets its own /etc and /opt.
+  on "$1" sh -ec '
+    ip route replace default dev eth0
+    for top in etc opt; do
+      mkdir /run/$top-upper /run/$top-work
+      mount -t overlay overlay -o lowerdir=/$top,upperdir=/run/$top-upper,workdir=/run/$top-work /$top
+    done
+    for own in /etc/balsa /etc/cni /opt/cni; do mkdir -p $own; mount -t tmpfs own $own; done
+    rm -f /etc/resolv.conf; echo "search cluster.local" >/etc/resolv.conf'
+}
+
+# power_off MACHINE: kills all its processes. Its files stay, also those that it has not synced.
+power_off() {
+  # First, so that the kernel cannot tell the peers that the connections are closed.
+  on "$1" ip link delete eth0
+  echo "off $1" >&"$RUNNER"
+  read -r -u "$RUNNER"
+  unset "INIT[$1]"
+}
+
+# cut_off MACHINE: drops all packets between it and the others, including those of its pods.
+cut_off() {
+  on "$1" nft 'table inet cut {
+    chain incoming { type filter hook prerouting priority -500; iifname eth0 drop; }
+    chain outgoing { type filter hook postrouting priority 500; oifname eth0 drop; }
+  }'
+}
+
+reconnect() { on "$1" nft delete table inet cut; }
 
 # start MACHINE ARGUMENT...: starts balsa, and waits until it is ready.
 start() {
@@ -47,11 +86,16 @@ start() {
   says ' is up after ' cat "$log"
 }
 
-start_cluster() {
+# join_cluster MACHINE [TOKEN-FLAG...]
+join_cluster() {
   local line
+  read -ra line < <(on m1 "$BALSA" token create "${@:2}" | grep -oP 'balsa \Kjoin .*--token.*')
+  start "$1" "${line[@]}"
+}
+
+start_cluster() {
   start m1 up "$@"
-  read -ra line < <(on m1 "$BALSA" token create | grep -oP 'balsa \Kjoin .*--token.*')
-  start w1 "${line[@]}"
+  join_cluster w1
 }
 
 # rolled_out NAMESPACE WORKLOAD
