@@ -1,0 +1,12 @@
+apiVersion: postgresql.cnpg.io/v1
+kind: Cluster
+metadata: {name: db}
+spec:
+  instances: 3
+  imageName: balsa.local/postgresql:MAJOR
+  postgresql:
+    synchronous: {method: any, number: 1, failoverQuorum: true}
+  storage: {size: 1Gi}
+  affinity:
+    podAntiAffinityType: required
+    nodeSelector: {node-role.kubernetes.io/control-plane: ""}
