@@ -1,5 +1,6 @@
 //! Runs an outside test suite, and compares its results with the list in `suites/expected`.
 
+mod clients;
 mod controller_runtime;
 mod etcd;
 mod expected;
@@ -63,6 +64,8 @@ enum Name {
     GatewayApi,
     /// The steps of docs/how-to/leave.md, with etcd and kube-apiserver
     Leave,
+    /// Client libraries and tools in Java, Python and JavaScript, OpenTofu and Ansible, on one machine
+    Clients,
 }
 
 /// Run an outside test suite. Exits with 1 if a result differs from suites/expected/NAME.yaml
@@ -140,6 +143,7 @@ fn run_tests(options: &Options, builds: &Path, folder: &Path, results: &mut Resu
             (1..=ROBUSTNESS_ROUNDS).flat_map(round).collect()
         }
         Name::Leave => return leave::run(options, builds, folder, results),
+        Name::Clients => return clients::run(options, builds, folder, results),
         Name::KubectlCmd => return kubectl_cmd::run(options, builds, folder, results),
         Name::ControllerRuntime => controller_runtime::tests(builds, folder, options.upstream)?,
         Name::EtcdCommon => etcd("common", Client::Etcdctl)?,

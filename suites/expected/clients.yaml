@@ -1,0 +1,2 @@
+upstream-fails: {}
+internals: {}
