@@ -75,11 +75,12 @@ is_healthy() { says 'Leader running, Replica streaming, Sync Standby streaming' 
 
 # connection MACHINE...
 connection() { echo "host=$(list ADDRESS "$@") user=postgres password=postgres connect_timeout=2"; }
+instance_sql() { sql c1 "$(connection "$1")" "$2"; }
 
 nothing_is_lost() {
   local machine
   is_healthy
-  for machine in "${DATABASES[@]}"; do has_all_rows sql c1 "$(connection "$machine")"; done
+  for machine in "${DATABASES[@]}"; do has_all_rows instance_sql "$machine"; done
 }
 
 # The steps of the manual. Patroni must fail over between them, while the store has two voters and a learner.
