@@ -9,7 +9,7 @@ export KUBECONFIG=/var/lib/balsa/kubeconfig
 SCRATCH=/run/balsa
 SERVER_PID=$SCRATCH/server.pid
 
-kubectl() { command kubectl --cache-dir "$SCRATCH/kubectl" --request-timeout 30s --namespace "${NAMESPACE:-default}" "$@"; }
+kubectl() { command kubectl --cache-dir "$SCRATCH/kubectl" --request-timeout 30s ${NAMESPACE:+--namespace "$NAMESPACE"} "$@"; }
 
 # daemon NAME COMMAND...: starts a process that outlives this script, and prints its id.
 daemon() {

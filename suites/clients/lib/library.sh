@@ -20,11 +20,11 @@ watched() {
 }
 cache_is() { eventually 0 "^cache: $1\$" tail --lines 1 informer.out; }
 
-check_informer() {
+check_informer_clean_restart() {
   watched a 1
   watched b 1
   background informer informer
-  local informer=$!
+  informer=$!
   cache_is 'a=1 b=1'
   watched a 2
   watched c 1
@@ -36,7 +36,10 @@ check_informer() {
   watched d 1
   kubectl delete configmap c
   cache_is 'a=2 d=1'
+}
 
+check_informer() {
+  check_informer_clean_restart
   echo "== the server is killed, and the paused informer misses changes on both sides of the restart"
   kill -STOP "$informer"
   kubectl delete configmap d
