@@ -5,4 +5,6 @@
 
 pub mod instrument;
 pub mod page;
+#[doc(hidden)]
+pub mod process;
 pub mod text;

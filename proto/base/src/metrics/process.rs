@@ -1,4 +1,4 @@
-//! What the kernel knows of this process, and what the server is, under the usual names. Read when somebody asks.
+//! Reads the `process_*` metrics from the kernel at each scrape.
 
 use procfs::CurrentSI;
 use procfs::process::{LimitValue, Process as Entry};
@@ -8,7 +8,7 @@ use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 
 #[derive(Debug)]
-pub(super) struct Process;
+pub struct Process;
 
 struct Figures {
     cpu_seconds: f64,
