@@ -63,7 +63,7 @@ fn parse(bytes: &[u8]) -> Result<Vec<Document>, String> {
     let text = String::from_utf8_lossy(bytes).replace('\u{feff}', "");
     let values: Vec<Value> = match serde_json::Deserializer::from_str(&text).into_iter().collect() {
         Ok(values) => values,
-        Err(_) => serde_saphyr::from_str_multiple(&text).map_err(|error| complaint(&error))?,
+        Err(_) => balsa_base::yaml::documents(text.as_bytes()).map_err(|error| complaint(&error))?,
     };
     let mappings = values.into_iter().filter(|value| !value.is_null()).map(|value| match value {
         Value::Object(document) => Ok(document),

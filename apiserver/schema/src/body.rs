@@ -1,10 +1,12 @@
 //! Parses a request body as JSON or YAML 1.1.
 
+use std::borrow::Cow;
+
 use serde::de::DeserializeOwned;
 use serde_saphyr::DuplicateKeyPolicy;
 
-use super::json_syntax;
 use super::node::Node;
+use super::{json_syntax, limits, yaml_dialect};
 
 /// What the body is written in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,6 +42,21 @@ pub fn parse(body: &[u8], format: Format) -> Result<Node, String> {
 
 /// Repeated keys reach the result, which reports them; the last one wins, as in the stock server.
 pub fn read_yaml<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
+    let describe = |error| format!("yaml: {error}");
+    let Ok(text) = std::str::from_utf8(body) else { return read_once(body).map_err(describe) };
+    let mut text = yaml_dialect::with_stripped_end(text).map_or(Cow::Borrowed(text), Cow::Owned);
+    for _ in 0..limits::YAML_REPAIRS {
+        match read_once(text.as_bytes()) {
+            Ok(value) => return Ok(value),
+            Err(error) => {
+                text = yaml_dialect::with_missing_spaces(&text, &error).ok_or_else(|| describe(error))?.into()
+            }
+        }
+    }
+    read_once(text.as_bytes()).map_err(describe)
+}
+
+fn read_once<T: DeserializeOwned>(body: &[u8]) -> Result<T, serde_saphyr::Error> {
     let options = serde_saphyr::options! {
         duplicate_keys: DuplicateKeyPolicy::LastWins,
         legacy_octal_numbers: true,
@@ -47,5 +64,5 @@ pub fn read_yaml<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
         // Otherwise more than 32 comment lines after a key are refused.
         emit_comments: false,
     };
-    serde_saphyr::from_slice_with_options(body, options).map_err(|error| format!("yaml: {error}"))
+    serde_saphyr::from_slice_with_options(body, options)
 }

@@ -32,6 +32,7 @@ mod node;
 mod repeated_keys;
 pub mod scalar;
 pub mod script;
+mod yaml_dialect;
 
 #[cfg(test)]
 mod decode_test;

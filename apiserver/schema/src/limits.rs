@@ -25,3 +25,6 @@ pub const PATCH_MOVED_VALUES: usize = 10_000_000;
 /// Elements that one JSON patch may shift in lists, each time counted: ten thousand in a list as long, and half a second of
 /// one core.
 pub const PATCH_SHIFTED_ELEMENTS: usize = 100_000_000;
+
+/// Places in a YAML body at which missing spaces are inserted. Each one parses the body again.
+pub(crate) const YAML_REPAIRS: usize = 16;

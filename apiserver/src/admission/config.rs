@@ -172,7 +172,7 @@ fn logins(path: &Path) -> Result<Logins, Vec<String>> {
 fn parse<T: serde::de::DeserializeOwned>(path: &Path) -> Result<T, String> {
     let text =
         std::fs::read_to_string(path).map_err(|why| format!("cannot read {}: {why}", path.display()))?;
-    serde_saphyr::from_str(&text).map_err(|why| format!("{}: {why}", path.display()))
+    balsa_base::yaml::from_str(&text).map_err(|why| format!("{}: {why}", path.display()))
 }
 
 #[cfg(test)]

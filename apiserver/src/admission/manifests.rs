@@ -116,7 +116,8 @@ impl Directory {
     #[expect(clippy::disallowed_methods, reason = "runs before the server starts, or on a blocking thread")]
     fn read(&self, file: &Path) -> Result<Vec<Value>, String> {
         let text = std::fs::read_to_string(file).map_err(|why| why.to_string())?;
-        let documents: Vec<Value> = serde_saphyr::from_multiple(&text).map_err(|why| why.to_string())?;
+        let documents: Vec<Value> =
+            balsa_base::yaml::documents(text.as_bytes()).map_err(|why| why.to_string())?;
         let objects = documents.into_iter().filter(|document| !document.is_null()).flat_map(unpack_list);
         objects
             .map(|object| self.decode(&object).map_err(|why| format!("{:?}: {why}", name_of(&object))))

@@ -93,7 +93,7 @@ pub fn read(path: &Path, egress: &Egress) -> Result<Chain, Vec<String>> {
 }
 
 fn parse(text: &str, egress: &Egress) -> Result<Chain, Vec<String>> {
-    let file: ConfigFile = serde_saphyr::from_str(text).map_err(|why| vec![why.to_string()])?;
+    let file: ConfigFile = balsa_base::yaml::from_str(text).map_err(|why| vec![why.to_string()])?;
     let version = file.api_version.strip_prefix(GROUP).unwrap_or_default();
     if file.kind != "AuthorizationConfiguration" || !matches!(version, "v1" | "v1beta1") {
         let (version, kind) = (&file.api_version, &file.kind);

@@ -69,7 +69,7 @@ struct Tls {
 }
 
 pub fn parse(text: &str) -> Result<Routes, String> {
-    let file: File = serde_saphyr::from_str(text).map_err(|error| error.to_string())?;
+    let file: File = balsa_base::yaml::from_str(text).map_err(|error| error.to_string())?;
     let version = file.api_version.strip_prefix("apiserver.k8s.io/");
     if file.kind != "EgressSelectorConfiguration" || !matches!(version, Some("v1alpha1" | "v1beta1")) {
         return Err("give an EgressSelectorConfiguration of apiserver.k8s.io/v1beta1".to_owned());

@@ -97,7 +97,7 @@ impl Rules {
 
     pub fn parse(text: &[u8]) -> Result<Rules, Vec<String>> {
         // What the parser says may repeat the line, and with it a secret.
-        let file: File = serde_saphyr::from_slice(text).map_err(|error| {
+        let file: File = balsa_base::yaml::from_slice(text).map_err(|error| {
             let place =
                 error.location().map_or_else(String::new, |place| format!(" (line {})", place.line()));
             vec![format!("it is no EncryptionConfiguration of apiserver.config.k8s.io/v1{place}")]

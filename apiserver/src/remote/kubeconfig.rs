@@ -144,7 +144,7 @@ impl Kubeconfig {
     fn read(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
         let text = std::fs::read_to_string(path)
             .map_err(|source| KubeconfigError::Read { path: path.to_owned(), source })?;
-        serde_saphyr::from_str(&text).map_err(|error| KubeconfigError::Parse {
+        balsa_base::yaml::from_str(&text).map_err(|error| KubeconfigError::Parse {
             path: path.to_owned(),
             message: error.without_snippet().to_string(),
         })

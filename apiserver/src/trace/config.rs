@@ -47,7 +47,7 @@ fn read(path: &Path) -> Result<TracingConfig, String> {
 }
 
 fn parse(text: &str) -> Result<TracingConfig, String> {
-    let file: File = serde_saphyr::from_str(text).map_err(|error| error.to_string())?;
+    let file: File = balsa_base::yaml::from_str(text).map_err(|error| error.to_string())?;
     if file.kind != "TracingConfiguration" || !VERSIONS.contains(&file.api_version.as_str()) {
         return Err(format!(
             "{} {} is not a TracingConfiguration of {}",

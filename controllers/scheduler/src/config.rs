@@ -111,7 +111,7 @@ impl Policy {
 impl File {
     /// Takes YAML or JSON.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let mut value: Value = serde_saphyr::from_str(text).map_err(|error| error.to_string())?;
+        let mut value: Value = balsa_base::yaml::from_str(text).map_err(|error| error.to_string())?;
         for (field, wanted) in [("apiVersion", API_VERSION), ("kind", KIND)] {
             let given = value.as_object_mut().and_then(|fields| fields.remove(field));
             ensure(given.is_some_and(|given| given == wanted), format!("{field} must be {wanted}"))?;

@@ -42,8 +42,8 @@ fn read(path: &str) -> Result<Map<String, Value>, String> {
     if bytes.map_err(|error| format!("cannot read it: {error}"))? as u64 > CONFIG_FILE_BYTES {
         return Err(format!("it is larger than {CONFIG_FILE_BYTES} bytes: check the path"));
     }
-    let mut document: Map<String, Value> =
-        serde_saphyr::from_str(&text).map_err(|error| format!("it is not a YAML or JSON object: {error}"))?;
+    let mut document: Map<String, Value> = balsa_base::yaml::from_str(&text)
+        .map_err(|error| format!("it is not a YAML or JSON object: {error}"))?;
     // Stock's /configz wraps the configuration in its group's name.
     if let (1, Some(Value::Object(inner))) = (document.len(), document.get(GROUP)) {
         document = inner.clone();

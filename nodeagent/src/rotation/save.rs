@@ -16,7 +16,7 @@ const CURRENT: &str = "kubelet-client-current.pem";
 
 pub fn credential(rotation: &Rotation, pem: &[u8]) -> io::Result<()> {
     let path = std::path::absolute(&rotation.kubeconfig)?;
-    let mut kubeconfig: Value = serde_saphyr::from_slice(&fs::read(&path)?).map_err(io::Error::other)?;
+    let mut kubeconfig: Value = balsa_base::yaml::from_slice(&fs::read(&path)?).map_err(io::Error::other)?;
     let user = current_user(&mut kubeconfig)
         .ok_or_else(|| io::Error::other("the kubeconfig has no current user"))?;
     if let Some(file) = user["client-key"].as_str().filter(|file| *user == user_of(file)) {

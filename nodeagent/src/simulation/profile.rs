@@ -99,7 +99,7 @@ impl Profile {
     pub async fn read(file: Option<&Path>) -> Result<Self> {
         let Some(file) = file else { return Ok(Self::default()) };
         let parsed = async {
-            anyhow::Ok(serde_saphyr::from_str::<Option<Self>>(&tokio::fs::read_to_string(file).await?)?)
+            anyhow::Ok(balsa_base::yaml::from_str::<Option<Self>>(&tokio::fs::read_to_string(file).await?)?)
         };
         Ok(parsed.await.with_context(|| format!("read {}", file.display()))?.unwrap_or_default())
     }

@@ -39,4 +39,6 @@ pub mod tls_choice;
 pub mod tls_client;
 pub mod unverified;
 
+#[doc(hidden)]
+pub mod yaml;
 pub mod zpages;

@@ -238,7 +238,7 @@ struct KubeconfigFile<'s> {
 impl<'s> KubeconfigFile<'s> {
     fn read(path: &Path, stamps: &'s mut Stamps) -> Result<Self, ConfigError> {
         let text = stamps.read(path.to_owned())?;
-        let parsed = serde_saphyr::from_str(&String::from_utf8_lossy(&text)).map_err(|error| {
+        let parsed = balsa_base::yaml::from_str(&String::from_utf8_lossy(&text)).map_err(|error| {
             ConfigError::Parse { path: path.to_owned(), message: error.without_snippet().to_string() }
         })?;
         Ok(Self { path: path.to_owned(), parsed, stamps: RefCell::new(stamps) })

@@ -253,8 +253,9 @@ fn sorted(list: &str) -> String {
 
 /// The path, the comments and the layout of the file do not count.
 fn fingerprint(path: &str) -> String {
-    let content =
-        certificates::read(path.as_ref()).ok().and_then(|text| serde_saphyr::from_str::<Value>(&text).ok());
+    let content = certificates::read(path.as_ref())
+        .ok()
+        .and_then(|text| balsa_base::yaml::from_str::<Value>(&text).ok());
     let Some(mut content) = content else { return format!("the unreadable file {path}") };
     content.sort_all_objects();
     format!("a file with the fingerprint {:.12x}", Sha256::digest(content.to_string()))

@@ -87,7 +87,7 @@ fn read_der(der: &[u8]) -> Option<CertInfo> {
 
 fn ca_bundle(config_map: &[u8]) -> Option<String> {
     let map: Value = serde_json::from_slice(config_map).ok()?;
-    let kubeconfig: Value = serde_saphyr::from_str(map["data"]["kubeconfig"].as_str()?).ok()?;
+    let kubeconfig: Value = balsa_base::yaml::from_str(map["data"]["kubeconfig"].as_str()?).ok()?;
     let encoded = kubeconfig["clusters"][0]["cluster"]["certificate-authority-data"].as_str()?;
     String::from_utf8(STANDARD.decode(encoded).ok()?).ok()
 }

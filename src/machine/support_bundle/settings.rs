@@ -95,14 +95,13 @@ fn read_json(path: &Path) -> Result<Value> {
 
 /// Parsing drops the comments. The parser's own message is not used, because it quotes the file.
 fn config(path: &Path) -> Result<Value> {
-    let documents =
-        serde_saphyr::from_bytes_multiple::<Value, Vec<Value>>(&presence::read(path)?).map_err(|error| {
-            anyhow!(
-                "{} is not valid YAML: see line {}",
-                path.display(),
-                error.location().map_or(1, |at| at.line())
-            )
-        })?;
+    let documents = balsa_base::yaml::documents::<Value>(&presence::read(path)?).map_err(|error| {
+        anyhow!(
+            "{} is not valid YAML: see line {}",
+            path.display(),
+            error.location().map_or(1, |at| at.line())
+        )
+    })?;
     let mut config = json!(documents);
     restrict("", &mut config);
     Ok(config)

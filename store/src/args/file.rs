@@ -74,7 +74,7 @@ pub fn parse(text: &str) -> Result<Args, Broken> {
 
 pub(super) fn parse_as<A: clap::Args>(text: &str) -> Result<A, Broken> {
     let document: Option<Map<String, Value>> =
-        serde_saphyr::from_str(text).map_err(|error| Broken::Form(error.to_string()))?;
+        balsa_base::yaml::from_str(text).map_err(|error| Broken::Form(error.to_string()))?;
     let line = command_line(document.unwrap_or_default()).map_err(Broken::Setting)?;
     // The environment does not count beside a file.
     let command = A::augment_args(Command::new("store").no_binary_name(true))

@@ -62,7 +62,7 @@ impl Policy {
 
     pub(super) fn parse(text: &str) -> Result<Policy, String> {
         let mut document: Value =
-            serde_saphyr::from_str(text).map_err(|error| format!("failed decoding: {error}"))?;
+            balsa_base::yaml::from_str(text).map_err(|error| format!("failed decoding: {error}"))?;
         // An empty member in YAML is one that is not there.
         balsa_schema::patch::drop_nulls(&mut document);
         let file: PolicyFile =

@@ -94,7 +94,8 @@ pub struct ExtraSection {
 
 impl AuthenticationFile {
     pub fn parse(text: &str) -> Result<AuthenticationFile, Vec<String>> {
-        let file: AuthenticationFile = serde_saphyr::from_str(text).map_err(|why| vec![why.to_string()])?;
+        let file: AuthenticationFile =
+            balsa_base::yaml::from_str(text).map_err(|why| vec![why.to_string()])?;
         let version = file.api_version.strip_prefix(GROUP).unwrap_or_default();
         if file.kind != "AuthenticationConfiguration" || !matches!(version, "v1" | "v1beta1") {
             let (version, kind) = (&file.api_version, &file.kind);

@@ -44,7 +44,7 @@ pub fn say(text: &str) {
 
 /// Reads YAML or JSON, without its empty documents.
 pub fn documents(path: &Path) -> Result<Vec<Value>> {
-    let documents: Vec<Value> = serde_saphyr::from_multiple(&read(path)?)?;
+    let documents: Vec<Value> = balsa_base::yaml::documents(read(path)?.as_bytes())?;
     Ok(documents.into_iter().filter(|document| !document.is_null()).collect())
 }
 

@@ -65,7 +65,7 @@ impl KubeScenario {
     }
 
     pub fn parse(text: &str) -> Result<Self> {
-        let scenario: Self = serde_saphyr::from_str(text).context("the scenario is not understood")?;
+        let scenario: Self = balsa_base::yaml::from_str(text).context("the scenario is not understood")?;
         scenario.validate()?;
         Ok(scenario)
     }

@@ -18,7 +18,7 @@ pub struct Extras {
 
 impl Extras {
     pub fn parse(text: &str) -> Result<Self> {
-        serde_saphyr::from_str(text).context("the scenario is not understood")
+        balsa_base::yaml::from_str(text).context("the scenario is not understood")
     }
 
     pub(super) fn complete(&self, plans: &[Plan]) -> Vec<FaultPlan> {

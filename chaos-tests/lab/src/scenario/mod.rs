@@ -127,7 +127,7 @@ impl FaultPlan {
 
 impl StoreScenario {
     pub fn parse(text: &str) -> Result<Self> {
-        let scenario: Self = serde_saphyr::from_str(text).context("the scenario is not understood")?;
+        let scenario: Self = balsa_base::yaml::from_str(text).context("the scenario is not understood")?;
         scenario.validate()?;
         Ok(scenario)
     }

@@ -84,7 +84,8 @@ struct RawAuth {
 
 impl File {
     pub fn parse(text: &str) -> Result<Self, Mistake> {
-        let raw: Option<RawFile> = serde_saphyr::from_str(text).map_err(|error| Mistake::of_yaml(&error))?;
+        let raw: Option<RawFile> =
+            balsa_base::yaml::from_str(text).map_err(|error| Mistake::of_yaml(&error))?;
         let RawFile { mirrors, configs, auths } = raw.unwrap_or_default();
         let mirrors = section("mirrors", mirrors, Mirror::new)?;
         let mut hosts = section("configs", configs, Host::new)?;
