@@ -5,6 +5,7 @@ use std::sync::{Arc, LazyLock};
 
 use serde_json::json;
 
+use super::shape::UNTYPED;
 use super::{Environment, Shape, Type, Variable};
 
 /// The type of `request`.
@@ -20,7 +21,7 @@ pub static REQUEST: LazyLock<Arc<Shape>> = LazyLock::new(|| {
         &json!({"type": "object", "properties": {
             "kind": kind, "resource": resource, "subResource": text, "requestKind": kind, "requestResource": resource,
             "requestSubResource": text, "name": text, "namespace": text, "operation": text, "userInfo": user,
-            "dryRun": {"type": "boolean"}, "options": {"x-kubernetes-int-or-string": true},
+            "dryRun": {"type": "boolean"}, "options": {UNTYPED: true},
         }}),
         "kubernetes.AdmissionRequest",
     )

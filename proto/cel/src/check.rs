@@ -3,6 +3,8 @@
 //! In: the tree, and the variables with their shapes. Out: for each node its type, and for each call which variants of
 //! the function can be meant. What is `dyn` is left to the evaluator. Source: cel-go 0.26 checker.
 
+use std::collections::BTreeMap;
+
 use super::ast::{Expr, ExprKind, Field, Fold, Literal};
 use super::environment::Environment;
 use super::limits;
@@ -18,6 +20,8 @@ const SHOWN_ARGUMENTS: usize = 16;
 pub struct Checked {
     pub types: Vec<Type>,
     pub calls: Vec<Option<Call>>,
+    /// For a name that is declared only through its fields, such as a policy's `variables`: their whole names.
+    pub members: BTreeMap<usize, Vec<String>>,
 }
 
 /// A resolved call.
@@ -30,7 +34,8 @@ pub struct Call {
 }
 
 pub fn check(expr: &Expr, nodes: usize, environment: &Environment) -> Result<Checked, Vec<Problem>> {
-    let checked = Checked { types: vec![Type::Error; nodes], calls: vec![None; nodes] };
+    let checked =
+        Checked { types: vec![Type::Error; nodes], calls: vec![None; nodes], members: BTreeMap::new() };
     let steps = limits::CHECK_STEPS + limits::CHECK_STEPS_PER_NODE * nodes as u64;
     let known = Known::new(steps.min(limits::MOST_CHECK_STEPS));
     let mut checker = Checker { environment, known, scopes: Vec::new(), checked, problems: Vec::new() };
@@ -78,7 +83,7 @@ impl Checker<'_> {
             ExprKind::Literal(literal) => literal_type(literal),
             ExprKind::Ident(name) => match self.name(name) {
                 Some(ty) => ty,
-                None => self.undeclared(expr.at, name),
+                None => self.whole_of_members(expr, name),
             },
             ExprKind::Select { operand, field, test } => self.select(expr, operand, field, *test),
             ExprKind::Call { function, target, args } => self.call(expr, function, target.as_deref(), args),
@@ -180,6 +185,17 @@ impl Checker<'_> {
             self.field(expr.at, &operand, field)
         });
         if test { Type::Bool } else { self.known.resolve(&ty, false) }
+    }
+
+    fn whole_of_members(&mut self, expr: &Expr, name: &str) -> Type {
+        let prefix = format!("{name}.");
+        let members: Vec<_> =
+            self.environment.names().filter(|name| name.starts_with(&prefix)).map(str::to_owned).collect();
+        if members.is_empty() {
+            return self.undeclared(expr.at, name);
+        }
+        self.checked.members.insert(expr.id, members);
+        Type::Opaque("kubernetes.variables")
     }
 
     /// The type of a field, if the operand is declared only through its fields, as a policy's `variables` is.

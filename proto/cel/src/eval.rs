@@ -11,7 +11,7 @@ use super::library::Native;
 use super::library::operators::{follow, missing, show};
 use super::limits;
 use super::plan::{Base, FoldStep, Link, LinkKey, Path, Step};
-use super::value::{Items, Key, List, Map, Message, Value};
+use super::value::{Items, Key, List, Map, Message, Text, Value};
 use super::variables::Variables;
 
 type Outcome<'a> = Result<Value<'a>, EvalError>;
@@ -127,6 +127,7 @@ impl<'a, 'v> Machine<'a, 'v> {
                 }
             },
             Base::Global(name) => self.global(name)?,
+            Base::Members(names) => self.members(names)?,
             Base::Step(step) => self.run(step)?,
         };
         if path.links.is_empty() {
@@ -189,6 +190,21 @@ impl<'a, 'v> Machine<'a, 'v> {
 
     fn global(&mut self, name: &str) -> Outcome<'a> {
         self.variables.get(name, &mut self.budget)
+    }
+
+    /// Leaves out a variable that fails, so that only its use fails.
+    fn members(&mut self, names: &'a [String]) -> Outcome<'a> {
+        self.meter.allocate((2 * names.len() * size_of::<Value<'_>>()) as u64)?;
+        let mut values = BTreeMap::new();
+        for name in names {
+            let field = name.split_once('.').map_or(name.as_str(), |(_, field)| field);
+            match self.global(name) {
+                Ok(value) => drop(values.insert(Key::String(Text::Borrowed(field)), value)),
+                Err(EvalError::Failed(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        nested(Value::map(values))
     }
 
     fn list(&mut self, elements: &'a [(Step, bool)]) -> Outcome<'a> {

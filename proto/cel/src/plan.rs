@@ -76,6 +76,8 @@ pub struct Path {
 pub enum Base {
     /// A variable of the environment.
     Global(String),
+    /// A map of these variables, by the part of their names after the dot.
+    Members(Vec<String>),
     /// A variable of a fold, counted from the outermost.
     Local(usize),
     Step(Box<Step>),
@@ -162,7 +164,10 @@ impl Planner<'_> {
             ExprKind::Ident(name) => Ok(match (self.local(name), signatures::type_value(name)) {
                 (Some(slot), _) => start(Base::Local(slot), false),
                 (None, Some(ty)) => Step::Constant(Value::Type(ty)),
-                (None, None) => start(Base::Global(name.clone()), false),
+                (None, None) => match self.checked.members.get(&expr.id) {
+                    Some(names) => start(Base::Members(names.clone()), false),
+                    None => start(Base::Global(name.clone()), false),
+                },
             }),
             ExprKind::Select { operand, field, test } => {
                 if let Some(name) = self.whole_name(operand, field) {

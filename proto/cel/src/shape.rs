@@ -72,6 +72,9 @@ impl PartialEq for Object {
     }
 }
 
+/// Marks a field of our own schemas as `dyn`. A CRD cannot have it, because unknown keys are dropped.
+pub(super) const UNTYPED: &str = "x-balsa-untyped";
+
 static DYN: Shape = Shape { kind: Kind::Dyn, nullable: true, most: u64::MAX, least_bytes: 1 };
 
 impl Object {
@@ -104,6 +107,9 @@ impl Shape {
         let nullable = flag("nullable");
         let plain = |kind, most, least_bytes| Some(Shape { kind, nullable, most, least_bytes });
         let text = |usual: u64| number("maxLength").map_or(usual, |most| most.saturating_mul(4));
+        if flag(UNTYPED) {
+            return Some(Shape { kind: Kind::Dyn, nullable: true, most: u64::MAX, least_bytes: 1 });
+        }
         if flag("x-kubernetes-int-or-string") {
             return plain(Kind::IntOrString, text(limits::REQUEST_BYTES - 2), 1);
         }

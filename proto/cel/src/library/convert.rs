@@ -122,7 +122,7 @@ pub fn show(value: &Value<'_>) -> Result<String, EvalError> {
     })
 }
 
-/// Go's shortest form: `1.5`, `1e+21`, `+Inf`.
+/// Go's shortest form: `1.5`, `1e+06`, `+Inf`.
 pub fn show_double(double: f64) -> String {
     if double.is_nan() {
         return "NaN".into();
@@ -131,7 +131,7 @@ pub fn show_double(double: f64) -> String {
         return if double > 0.0 { "+Inf" } else { "-Inf" }.into();
     }
     let size = double.abs();
-    if size == 0.0 || (1e-4..1e21).contains(&size) {
+    if size == 0.0 || (1e-4..1e6).contains(&size) {
         return double.to_string();
     }
     let text = format!("{double:e}");

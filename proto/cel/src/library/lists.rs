@@ -95,7 +95,8 @@ pub fn find(name: &str) -> Option<Native> {
         },
         "lists.range" => |args, meter| match args {
             [Value::Int(count)] => {
-                let count = u64::try_from(*count).unwrap_or(0);
+                let count = u64::try_from(*count)
+                    .map_err(|_| failed(format!("lists.range: size must be non-negative, got {count}")))?;
                 meter.allocate(count.saturating_mul(size_of::<Value<'_>>() as u64))?;
                 Ok(Value::list((0..count as i64).map(Value::Int).collect()))
             }

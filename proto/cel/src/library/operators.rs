@@ -80,6 +80,7 @@ pub fn find(name: &str) -> Option<Native> {
         "_>=_" => |args, meter| ordered(args, meter, Ordering::is_ge),
         "@in" => |args, meter| match args {
             [wanted, Value::List(list)] => Ok(Value::Bool(contains(list, wanted, meter)?)),
+            [wanted, Value::Map(_)] if Key::of(wanted).is_none() => Ok(Value::Bool(false)),
             [wanted, map @ Value::Map(_)] => Ok(Value::Bool(follow(map, wanted)?.is_some())),
             _ => Err(no_such_overload()),
         },

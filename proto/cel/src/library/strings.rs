@@ -99,11 +99,11 @@ fn place(text: &str, index: i64) -> Option<usize> {
 
 /// `text.indexOf(other)`, from the code point `offset` on.
 pub fn index_of<'a>(text: &str, other: &str, offset: i64, meter: &mut Meter) -> Outcome<'a> {
-    if other.is_empty() {
-        return Ok(Value::Int(offset));
-    }
     if offset < 0 {
         return Err(out_of_range(offset));
+    }
+    if other.is_empty() {
+        return Ok(Value::Int(offset.min(chars(text) as i64)));
     }
     meter.work(text.len() as u64 / 16)?;
     let start = place(text, offset).unwrap_or(text.len());
@@ -114,12 +114,10 @@ pub fn index_of<'a>(text: &str, other: &str, offset: i64, meter: &mut Meter) -> 
 /// The last place of `other` that is not after `offset`.
 pub fn last_index_of<'a>(text: &str, other: &str, offset: Option<i64>, meter: &mut Meter) -> Outcome<'a> {
     let length = chars(text) as i64;
-    if other.is_empty() {
-        return Ok(Value::Int(offset.unwrap_or(length)));
-    }
     meter.work(text.len() as u64 / 16)?;
     let end = match offset {
         Some(offset) if offset < 0 => return Err(out_of_range(offset)),
+        _ if other.is_empty() => return Ok(Value::Int(offset.unwrap_or(length).min(length))),
         Some(offset) if offset >= length => return Ok(Value::Int(-1)),
         Some(offset) => place(text, offset.saturating_add(chars(other) as i64)).unwrap_or(text.len()),
         None => text.len(),
