@@ -1,6 +1,6 @@
 //! Holds a compressed document and the hash of its content.
 
-use std::io::{Read as _, Write as _};
+use std::io::{Cursor, Read as _, Write as _};
 
 use bytes::Bytes;
 use flate2::Compression;
@@ -13,13 +13,40 @@ pub struct Document {
     hash: String,
 }
 
+/// Makes a document whose plain form is never in memory as a whole.
+#[doc(hidden)]
+pub struct DocumentWriter {
+    encoder: GzEncoder<Vec<u8>>,
+    digest: Sha512,
+}
+
+impl Default for DocumentWriter {
+    fn default() -> Self {
+        Self { encoder: GzEncoder::new(Vec::new(), Compression::default()), digest: Sha512::new() }
+    }
+}
+
+impl DocumentWriter {
+    pub fn write(&mut self, plain: &[u8]) {
+        self.encoder.write_all(plain).expect("writing to memory");
+        self.digest.update(plain);
+    }
+
+    pub fn finish(self) -> Document {
+        let mut gzip = self.encoder.finish().expect("writing to memory");
+        gzip.shrink_to_fit();
+        Document {
+            gzip: gzip.into(),
+            hash: self.digest.finalize().iter().map(|byte| format!("{byte:02X}")).collect(),
+        }
+    }
+}
+
 impl Document {
     pub fn new(plain: &[u8]) -> Document {
-        let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
-        encoder.write_all(plain).expect("writing to memory");
-        let gzip = encoder.finish().expect("writing to memory");
-        let digest = Sha512::digest(plain);
-        Document { gzip: gzip.into(), hash: digest.iter().map(|byte| format!("{byte:02X}")).collect() }
+        let mut writer = DocumentWriter::default();
+        writer.write(plain);
+        writer.finish()
     }
 
     /// SHA-512 of the plain document, in upper-case hexadecimal.
@@ -34,6 +61,17 @@ impl Document {
 
     pub fn gzip(&self) -> Bytes {
         self.gzip.clone()
+    }
+
+    /// The plain document, in pieces of at most this size.
+    #[doc(hidden)]
+    pub fn pieces(&self, bytes: usize) -> impl Iterator<Item = Bytes> + Send + use<> {
+        let mut decoder = GzDecoder::new(Cursor::new(self.gzip()));
+        std::iter::from_fn(move || {
+            let mut piece = Vec::new();
+            decoder.by_ref().take(bytes as u64).read_to_end(&mut piece).expect("we compressed it ourselves");
+            (!piece.is_empty()).then(|| piece.into())
+        })
     }
 
     pub fn plain(&self) -> Bytes {

@@ -3,7 +3,7 @@
 //! kubectl builds patches, explains fields and checks which query parameters a server knows from these documents, so
 //! they carry list and patch keys, group-version-kinds and every parameter of every verb. Sources: structure and texts
 //! from `k8s-openapi`, merge facts from [`balsa_schema`], paths from the table of [`balsa_kinds::kinds`].
-//! Documents are built on first request, one at a time, and kept compressed (about a megabyte in total) until the kinds that they
+//! Documents are built on first request, one at a time, and kept compressed until the kinds that they
 //! are about change; nothing of the building stays in memory. Their ETag is a hash of their content.
 
 mod definitions;
@@ -15,6 +15,7 @@ mod parts;
 mod render;
 mod respond;
 mod v2;
+mod v2_stream;
 mod v3;
 
 pub(crate) mod types;
@@ -35,6 +36,7 @@ use std::sync::{Arc, OnceLock};
 use balsa_kinds::custom::publish;
 use balsa_kinds::kinds::{Kind, Kinds};
 use serde_json::{Value, json};
+use sha2::{Digest, Sha512};
 
 use crate::backends::aggregated::Aggregated;
 
@@ -45,7 +47,8 @@ const API_LEVEL: &str = "v1.37.0";
 
 /// The documents about a set of kinds.
 pub struct OpenApi {
-    all: Vec<Arc<Kind>>,
+    built_in: Vec<Arc<Kind>>,
+    custom: Vec<Arc<Kind>>,
     v2_json: OnceLock<Document>,
     v2_protobuf: OnceLock<Document>,
     v3_index: OnceLock<Document>,
@@ -85,8 +88,10 @@ impl OpenApi {
                 v3.insert(path, entry);
             }
         }
+        let (custom, built_in) = kinds.all().iter().cloned().partition(|kind| kind.custom.is_some());
         OpenApi {
-            all: kinds.all().to_vec(),
+            built_in,
+            custom,
             v2_json: OnceLock::new(),
             v2_protobuf: OnceLock::new(),
             v3_index: OnceLock::new(),
@@ -97,12 +102,12 @@ impl OpenApi {
 
     /// The whole API in Swagger 2.0.
     pub fn v2_json(&self) -> &Document {
-        self.v2_json.get_or_init(|| Document::new(self.v2().to_string().as_bytes()))
+        self.v2_json.get_or_init(|| v2_stream::json(&self.v2_base(), &self.custom))
     }
 
     /// The same as `openapi.v2.Document`.
     pub fn v2_protobuf(&self) -> &Document {
-        self.v2_protobuf.get_or_init(|| Document::new(&gnostic_convert::encode(&self.v2())))
+        self.v2_protobuf.get_or_init(|| v2_stream::protobuf(&self.v2_base(), &self.custom))
     }
 
     /// Which group versions have a document, and at which URL.
@@ -119,8 +124,26 @@ impl OpenApi {
         }))
     }
 
-    fn v2(&self) -> Value {
-        let mut document = v2::document(&self.all);
+    /// The hash in the URL of a document. For custom kinds it is made of what the document is made from, so that the index
+    /// builds none of theirs.
+    fn v3_hash(&self, path: &str) -> Option<String> {
+        let kinds = &self.v3.get(path)?.kinds;
+        if kinds.iter().all(|kind| kind.custom.is_none()) {
+            return Some(self.v3_group_version(path)?.hash().to_owned());
+        }
+        let mut digest = Sha512::new_with_prefix(env!("CARGO_PKG_VERSION"));
+        // It holds the definitions that all documents share.
+        digest.update(self.v3_group_version("api/v1")?.hash());
+        for kind in kinds {
+            digest
+                .update(kind.custom.as_ref().map_or(kind.plural.as_str(), |custom| custom.definition.hash()));
+        }
+        Some(digest.finalize().iter().map(|byte| format!("{byte:02X}")).collect())
+    }
+
+    /// Everything but the custom kinds.
+    fn v2_base(&self) -> Value {
+        let mut document = v2::document(&self.built_in);
         for part in self.aggregated.all().filter_map(|followed| followed.documents.v2.as_ref()) {
             if let Ok(part) = serde_json::from_slice(&part.plain()) {
                 parts::join(&mut document, part);
@@ -131,7 +154,7 @@ impl OpenApi {
 
     fn index(&self) -> Value {
         let paths = self.v3.keys().map(|path| {
-            let hash = self.v3_group_version(path).expect("the key is in the map").hash();
+            let hash = self.v3_hash(path).expect("the key is in the map");
             (path.clone(), json!({ "serverRelativeURL": format!("/openapi/v3/{path}?hash={hash}") }))
         });
         let others = self.aggregated.all().filter_map(|followed| {

@@ -9,6 +9,7 @@ use http::{HeaderMap, StatusCode};
 
 use super::OpenApi;
 use crate::body::{self, Answer};
+use crate::limits;
 use crate::negotiate::accepts_gzip;
 use crate::query::Query;
 
@@ -34,12 +35,14 @@ pub fn respond(
         Some("v2") => Ok(answer(openapi.v2_json(), "application/json", CHECK_AGAIN, headers)),
         Some("v3") => Ok(answer(openapi.v3_index(), "application/json", CHECK_AGAIN, headers)),
         Some(rest) => {
-            let found = rest.strip_prefix("v3/").and_then(|path| openapi.v3_group_version(path));
-            let document = found.ok_or_else(ApiError::unknown_resource)?;
+            let found = rest
+                .strip_prefix("v3/")
+                .and_then(|path| openapi.v3_group_version(path).zip(openapi.v3_hash(path)));
+            let (document, current) = found.ok_or_else(ApiError::unknown_resource)?;
             match query.text("hash") {
                 "" => Ok(answer(document, "application/json", CHECK_AGAIN, headers)),
-                hash if hash == document.hash() => Ok(answer(document, "application/json", FOREVER, headers)),
-                _ => Ok(moved(path, document)),
+                hash if hash == current => Ok(answer(document, "application/json", FOREVER, headers)),
+                _ => Ok(moved(path, &current)),
             }
         }
         None => Err(ApiError::unknown_resource()),
@@ -70,7 +73,7 @@ fn answer(
         answer.headers_mut().insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
         answer
     } else {
-        body::respond(StatusCode::OK, content_type, document.plain())
+        body::streamed(content_type, futures::stream::iter(document.pieces(limits::LIST_CHUNK_BYTES).map(Ok)))
     };
     let headers = answer.headers_mut();
     headers.insert(ETAG, HeaderValue::from_str(&etag).expect("hexadecimal in quotes"));
@@ -80,9 +83,9 @@ fn answer(
 }
 
 /// The client's hash is of another document: it is told where the present one is.
-fn moved(path: &str, document: &Document) -> Answer {
+fn moved(path: &str, hash: &str) -> Answer {
     let mut answer = body::respond(StatusCode::MOVED_PERMANENTLY, "application/json", Vec::new());
-    let location = format!("{path}?hash={}", document.hash());
+    let location = format!("{path}?hash={hash}");
     if let Ok(location) = HeaderValue::from_str(&location) {
         answer.headers_mut().insert(LOCATION, location);
     }

@@ -1,31 +1,28 @@
-//! The whole API in Swagger 2.0, for clients that do not know v3 and for kubectl's fallback.
+//! The built-in API in Swagger 2.0, for clients that do not know v3 and for kubectl's fallback.
 
 use std::sync::Arc;
 
-use balsa_kinds::custom::publish;
 use balsa_kinds::kinds::Kind;
 use serde_json::{Map, Value, json};
 
 use super::definitions::{Dialect, definitions};
 use super::operations::{self, Content, Operation};
-use super::{API_LEVEL, custom_schemas, render};
+use super::{API_LEVEL, render};
 
 const PRODUCED: &[&str] = &["application/json", "application/yaml"];
 const WATCHED: &[&str] = &["application/json", "application/yaml", "application/json;stream=watch"];
 
-pub(super) fn document(kinds: &[Arc<Kind>]) -> Value {
-    let paths: Map<String, Value> = kinds
-        .iter()
-        .flat_map(|kind| operations::paths(kind))
-        .map(|entry| (entry.path.clone(), render::path(Dialect::V2, &entry, operation)))
-        .collect();
-    let mut definitions = definitions(Dialect::V2, |_| true);
-    definitions.extend(custom_schemas(kinds, publish::OpenApi::V2));
+pub(super) fn paths(kinds: &[Arc<Kind>]) -> Map<String, Value> {
+    let paths = kinds.iter().flat_map(|kind| operations::paths(kind));
+    paths.map(|entry| (entry.path.clone(), render::path(Dialect::V2, &entry, operation))).collect()
+}
+
+pub(super) fn document(built_in: &[Arc<Kind>]) -> Value {
     json!({
         "swagger": "2.0",
         "info": { "title": "Kubernetes", "version": API_LEVEL },
-        "paths": paths,
-        "definitions": definitions,
+        "paths": paths(built_in),
+        "definitions": definitions(Dialect::V2, |_| true),
         "securityDefinitions": render::security_schemes(),
         "security": [{ "BearerToken": [] }],
     })

@@ -2,6 +2,7 @@
 //!
 //! One member of the store each, JSON over TLS, fsync on; the servers and the clients share this machine.
 
+mod definitions;
 mod load;
 mod watchers;
 
@@ -101,6 +102,10 @@ pub fn run(options: &Options) -> Result<()> {
         |name, aim, of: fn(u32) -> f64| report.figure(name, aim, ours.memory_mib(of), theirs.memory_mib(of));
     memory("memory of server and store after this, MiB", "≤ 0.2", usage::resident_mib);
     memory("the same without mapped files (programs, etcd's database), MiB", "", usage::anonymous_mib);
+    if wanted(definitions::NAME) {
+        let figures = runtime.block_on(definitions::measure(&ours))?;
+        report.figures(figures, runtime.block_on(definitions::measure(&theirs))?);
+    }
     match &options.write_to {
         Some(path) => report.write(path),
         None => Ok(()),
