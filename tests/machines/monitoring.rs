@@ -1,6 +1,6 @@
 //! A real Prometheus runs `examples/monitoring/` against a cluster, and the log is JSON with trace ids.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
@@ -16,6 +16,46 @@ const TARGETS: usize = 9;
 /// No request is sampled, so no collector is needed.
 const TRACING: &str =
     "apiVersion: apiserver.config.k8s.io/v1\nkind: TracingConfiguration\nsamplingRatePerMillion: 0";
+const MIXINS: &str = include_str!("mixins.txt");
+const CURL_AS_ADMIN: &str =
+    "curl -sSk --noproxy '*' --cert /var/lib/balsa/pki/admin.crt --key /var/lib/balsa/pki/admin.key";
+/// An API service that is unavailable, a pod with a claim and a CPU limit, and a pod that gets evicted.
+const CAUSES: &str = "
+apiVersion: apiregistration.k8s.io/v1
+kind: APIService
+metadata: {name: v1.absent.test}
+spec: {group: absent.test, version: v1, groupPriorityMinimum: 1, versionPriority: 1, service: {namespace: default, name: absent}}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: writer}
+spec:
+  nodeSelector: {kubernetes.io/hostname: m1}
+  volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]
+  containers:
+  - name: main
+    image: balsa.local/busybox:1
+    command: [sh, -c, 'echo a >/data/a; sync /data/a; exec sleep 3600']
+    volumeMounts: [{name: data, mountPath: /data}]
+    resources: {limits: {cpu: 100m}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: greedy}
+spec:
+  nodeSelector: {kubernetes.io/hostname: m1}
+  volumes: [{name: small, emptyDir: {sizeLimit: 1Ki}}]
+  containers:
+  - name: main
+    image: balsa.local/busybox:1
+    command: [sh, -c, 'head -c 100000 /dev/zero >/small/a; exec sleep 3600']
+    volumeMounts: [{name: small, mountPath: /small}]
+";
 
 #[test]
 fn prometheus_runs_the_example() -> Result<()> {
@@ -41,6 +81,51 @@ fn prometheus_runs_the_example() -> Result<()> {
         assert!(!rules.contains(r#""health":"err""#), "{rules}");
         Ok(())
     })
+}
+
+#[test]
+fn the_metrics_of_the_mixins_have_values() -> Result<()> {
+    harness::run(|site| {
+        let m1 = site.up("m1", "--expose-metrics --store-arg=metrics=extensive")?;
+        site.join("m2", &m1, "--control-plane")?;
+        m1.apply(CAUSES)?;
+        // A request that cannot end in time.
+        m1.kubectl("get --raw /api/v1/pods?timeout=1ns&resourceVersion=999999").ok();
+        let page = |job: &str| match job {
+            "apiserver" => m1.kubectl("get --raw /metrics"),
+            "kubelet" => m1.kubectl("get --raw /api/v1/nodes/m1/proxy/metrics"),
+            "cadvisor" => m1.kubectl("get --raw /api/v1/nodes/m1/proxy/metrics/cadvisor"),
+            "etcd" => m1.sh(&format!("curl -sS --noproxy '*' http://{}:2381/metrics", m1.address())),
+            "kube-scheduler" => m1.sh(&format!("{CURL_AS_ADMIN} https://{}:10259/metrics", m1.address())),
+            _ => m1.sh(&format!("{CURL_AS_ADMIN} https://{}:10257/metrics", m1.address())),
+        };
+        let mut wanted = BTreeMap::<&str, Vec<&str>>::new();
+        for line in MIXINS.lines().filter(|line| !line.starts_with('#')) {
+            let (job, names) = line.split_once(' ').context("a line names no metric")?;
+            wanted.entry(job).or_default().extend(names.split(' '));
+        }
+        until("every metric has a value", || {
+            let mut missing = Vec::new();
+            for (job, names) in &wanted {
+                let page = page(job)?;
+                missing.extend(
+                    names.iter().filter(|name| !has_value(&page, name)).map(|name| format!("{job} {name}")),
+                );
+            }
+            ensure!(missing.is_empty(), "these have none: {missing:#?}");
+            Ok(())
+        })
+    })
+}
+
+/// `wanted` is a name, with `>0` after it if zero is not enough.
+fn has_value(page: &str, wanted: &str) -> bool {
+    let name = wanted.trim_end_matches(">0");
+    let samples =
+        page.lines().filter_map(|line| line.strip_prefix(name)).filter(|rest| rest.starts_with([' ', '{']));
+    let mut values =
+        samples.filter_map(|rest| rest.rsplit('}').next()?.split_whitespace().next()?.parse::<f64>().ok());
+    values.any(|value| value > 0.0 || name == wanted)
 }
 
 #[test]

@@ -128,6 +128,9 @@ impl Follower {
         if finding.noted(items(&present.value(), "/status/conditions"), now).is_none() {
             return Ok(());
         }
+        if !finding.is_available {
+            crate::metrics::process_wide::api_service_failed(&self.backend.name, finding.reason);
+        }
         let writer = Writer::apiserver();
         let change = Change::tracked(&target, &writer, Aspect::Status);
         let modify = |_: &ApiObject, old: &Value| {

@@ -76,7 +76,9 @@ impl CertificateVerifier {
             return None;
         }
         let user = subject_user(leaf, &digest)?;
-        self.remember(digest, &user, not_after(leaf)?.min(now + CACHE_LIFETIME));
+        let expiry = not_after(leaf)?;
+        crate::metrics::process_wide::certificate_verified(expiry.duration_since(now).unwrap_or_default());
+        self.remember(digest, &user, expiry.min(now + CACHE_LIFETIME));
         Some(user)
     }
 

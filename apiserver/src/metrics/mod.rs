@@ -7,6 +7,7 @@ mod buckets;
 mod health;
 mod impersonation;
 mod peak;
+pub(crate) mod process_wide;
 mod requests;
 mod store;
 mod watches;

@@ -3,8 +3,8 @@
 //! Figures of the cache and of the process are read at each scrape.
 
 mod objects;
-mod process;
 
+use balsa_base::metrics::process::Process;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -17,7 +17,6 @@ use crate::metrics::{
     AdmissionMetrics, HealthMetrics, ImpersonationMetrics, Requests, StoreMetrics, WatchMetrics,
 };
 use crate::scrape::objects::Objects;
-use crate::scrape::process::Process;
 use crate::version;
 
 pub struct Metrics {
@@ -64,6 +63,7 @@ impl Metrics {
         registry.register("kubernetes_build_info", "Version of the server; always 1", build);
         registry.register_collector(Box::new(Objects(cache)));
         registry.register_collector(Box::new(Process));
+        crate::metrics::process_wide::register(&mut registry);
         let rerouted = Family::default();
         registry.register(
             "apiserver_rerouted_request",

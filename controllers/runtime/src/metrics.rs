@@ -46,6 +46,8 @@ impl Metrics {
         };
         let mut registry = Registry::default();
         let to = &mut registry;
+        to.register_collector(Box::new(balsa_base::metrics::process::Process));
+        balsa_client::metrics::register(to);
         Self {
             depth: add(to, "workqueue_depth", "Keys that wait", Named::default()),
             adds: add(to, "workqueue_adds", "Keys added", Named::default()),

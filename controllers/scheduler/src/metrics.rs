@@ -18,6 +18,8 @@ struct Metrics {
     attempts: Labelled<2, Counter>,
     attempt_seconds: Labelled<2, Histogram>,
     attempts_per_pod: Labelled<0, Histogram>,
+    decision_seconds: Labelled<0, Histogram>,
+    pod_seconds: Labelled<0, Histogram>,
     point_seconds: Labelled<3, Histogram>,
     pending: Labelled<1, Gauge>,
     incoming: Labelled<2, Counter>,
@@ -30,6 +32,8 @@ static METRICS: LazyLock<Metrics> = LazyLock::new(|| {
         attempts: Family::default(),
         attempt_seconds: Family::new_with_constructor(|| doubling(0.001, 15)),
         attempts_per_pod: Family::new_with_constructor(|| doubling(1.0, 5)),
+        decision_seconds: Family::new_with_constructor(|| doubling(0.001, 15)),
+        pod_seconds: Family::new_with_constructor(|| doubling(0.01, 20)),
         point_seconds: Family::new_with_constructor(|| doubling(0.0001, 12)),
         pending: Family::default(),
         incoming: Family::default(),
@@ -77,6 +81,16 @@ fn register(all: &Metrics, registry: &mut Registry) {
         "Time of all plugins of a point",
         all.point_seconds.clone(),
     );
+    to.register(
+        "scheduling_algorithm_duration_seconds",
+        "Time to choose a node",
+        all.decision_seconds.clone(),
+    );
+    to.register(
+        "pod_scheduling_sli_duration_seconds",
+        "Time from a pod's first attempt until it is bound",
+        all.pod_seconds.clone(),
+    );
     to.register("pending_pods", "Pods that wait", all.pending.clone());
     to.register("queue_incoming_pods", "Pods that entered a queue", all.incoming.clone());
     to.register("preemption_attempts", "Searches for victims", all.preemptions.clone());
@@ -103,6 +117,14 @@ pub fn attempt(profile: &'static str, status: Status, number: u32, took: Duratio
     let labels = [("profile", profile), ("result", result)];
     METRICS.attempts.get_or_create(&labels).inc();
     METRICS.attempt_seconds.get_or_create(&labels).observe(took.as_secs_f64());
+}
+
+pub fn decided(took: Duration) {
+    METRICS.decision_seconds.get_or_create(&[]).observe(took.as_secs_f64());
+}
+
+pub fn scheduled(since_first_attempt: Duration) {
+    METRICS.pod_seconds.get_or_create(&[]).observe(since_first_attempt.as_secs_f64());
 }
 
 pub fn extension_point(profile: &'static str, point: &'static str, status: Status, took: Duration) {

@@ -55,6 +55,7 @@ struct Entry {
     attempts: u32,
     /// The start of the attempt that is under way.
     attempted: Option<Instant>,
+    first_attempted: Option<Instant>,
     ticket: Ticket,
     place: Place,
 }
@@ -101,7 +102,14 @@ impl Queue {
         }
         self.entries.insert(
             pod.uid.clone(),
-            Entry { pod: pod.clone(), attempts: 0, attempted: None, ticket: 0, place: Place::Taken },
+            Entry {
+                pod: pod.clone(),
+                attempts: 0,
+                attempted: None,
+                first_attempted: None,
+                ticket: 0,
+                place: Place::Taken,
+            },
         );
         self.enter(&pod.uid, Place::Active { priority: pod.priority }, "UnschedulablePodAdd");
         None
@@ -126,6 +134,10 @@ impl Queue {
     pub fn pop_members(&mut self, group: &ObjectKey, now: Instant) -> Vec<Arc<PodFacts>> {
         let members: Vec<_> = self.members(group).cloned().collect();
         members.iter().map(|uid| self.take(uid, now)).collect()
+    }
+
+    pub fn first_attempted(&self, uid: &str) -> Option<Instant> {
+        self.entries.get(uid)?.first_attempted
     }
 
     /// Returns the number of the pod's attempt and its start, once.
@@ -198,6 +210,7 @@ impl Queue {
         self.shift(uid, Place::Taken);
         let entry = self.entries.get_mut(uid).expect("every indexed pod has an entry");
         (entry.attempts, entry.attempted) = (entry.attempts.saturating_add(1), Some(now));
+        entry.first_attempted.get_or_insert(now);
         entry.pod.clone()
     }
 

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Instant;
 
 use balsa_base::task::spawn_blocking;
 use tracing::warn;
@@ -46,13 +47,16 @@ impl Tree {
         if !hierarchy.is_writable() {
             return Ok(());
         }
+        let began = Instant::now();
         let checked = (path.clone(), limits.clone());
         spawn_blocking(move || check_memory(hierarchy, &checked.0, &checked.1)).await??;
         if self.driver == Driver::Systemd {
             systemd::ensure(hierarchy, &path, &limits).await?;
             limits.retain(|limit| systemd::property(hierarchy, *limit).is_none());
         }
-        spawn_blocking(move || hierarchy.write(&path, &limits)).await?
+        let written = spawn_blocking(move || hierarchy.write(&path, &limits)).await?;
+        crate::metrics::cgroup_changed("update", began.elapsed());
+        written
     }
 
     /// Bytes. Blocks.
@@ -71,6 +75,7 @@ impl Tree {
     /// Removes the pod's group, of whichever class and driver it was. The kernel lets go of a group some moments after its
     /// last process; one that still has processes after [`limits::CGROUP_TRIES`] stays.
     pub async fn remove_pod(&self, uid: &str) {
+        let began = Instant::now();
         for group in groups_of(uid) {
             self.stop_slice(&group).await;
         }
@@ -78,7 +83,7 @@ impl Tree {
             // A container with a writable cgroup can nest any number of groups.
             let (tree, owned) = (self.clone(), uid.to_owned());
             if blocking::run(move || tree.try_remove_pod(&owned)).await {
-                return;
+                return crate::metrics::cgroup_changed("destroy", began.elapsed());
             }
             tokio::time::sleep(limits::CGROUP_PAUSE).await;
         }

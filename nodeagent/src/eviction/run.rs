@@ -156,6 +156,7 @@ impl Evictor {
     }
 
     async fn evict(&mut self, pod: &Pod, shortage: Shortage, excess: &str) {
+        crate::metrics::evicted(shortage.reading.signal.name());
         let (shared, ledger) = (self.shared.clone(), self.ledger.clone());
         let grace =
             Duration::from_secs(facts::grace_seconds(pod).min(shortage.terms.grace_seconds).cast_unsigned());

@@ -63,6 +63,7 @@ async fn offenders(shared: Arc<Shared>, pods: Vec<Arc<Pod>>) -> Result<Vec<(Arc<
 }
 
 async fn evict(shared: &Shared, ledger: &Ledger, pod: Arc<Pod>, message: String) {
+    crate::metrics::evicted(crate::metrics::STORAGE_LIMIT_SIGNAL);
     let terms = Terms { is_disruption: false, ..Terms::HARD };
     if timeout(limits::EVICTION_END, end(ledger, &shared.paths, &pod, message, terms)).await == Ok(true) {
         reclaim::ended_pod(shared, facts::uid(&pod)).await;

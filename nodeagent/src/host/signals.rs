@@ -70,6 +70,19 @@ impl Signal {
         }
     }
 
+    /// As in `evictionHard`.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Memory => "memory.available",
+            Self::AllocatableMemory => "allocatableMemory.available",
+            Self::Bytes(Disk::Node) => "nodefs.available",
+            Self::Inodes(Disk::Node) => "nodefs.inodesFree",
+            Self::Bytes(Disk::Image) => "imagefs.available",
+            Self::Inodes(Disk::Image) => "imagefs.inodesFree",
+            Self::Pids => "pid.available",
+        }
+    }
+
     pub fn resource(self) -> &'static str {
         match self {
             Self::Memory | Self::AllocatableMemory => "memory",

@@ -14,6 +14,7 @@ use jiff::Timestamp;
 use tracing::{info, warn};
 
 use crate::api_link::USER_AGENT;
+use crate::metrics::{self, Certificate};
 use crate::{blocking, limits};
 
 #[derive(Debug, thiserror::Error)]
@@ -48,6 +49,7 @@ impl Rotation {
             pause = match self.renew_if_due(Timestamp::now()).await {
                 Ok(()) => limits::ROTATION_BACKOFF.first,
                 Err(error) => {
+                    metrics::renewal_failed(Certificate::Client);
                     warn!(error = &error as &dyn std::error::Error, "the client certificate was not renewed");
                     limits::ROTATION_BACKOFF.after(pause)
                 }
@@ -61,7 +63,7 @@ impl Rotation {
         let Credential::ClientCert { cert_pem, .. } = &config.credential else {
             return Err(Error::NoCertificate);
         };
-        if now.as_second() < due_second(cert_pem).ok_or(Error::NoCertificate)? {
+        if now.as_second() < note_validity(Certificate::Client, cert_pem, now).ok_or(Error::NoCertificate)? {
             return Ok(());
         }
         let pem = request::signed(Client::new(config)?, &self.node_name, &[]).await?;
@@ -72,10 +74,12 @@ impl Rotation {
     }
 }
 
-fn due_second(pem: &[u8]) -> Option<i64> {
+/// Records the time that the certificate has left, and returns the second from which it is due for renewal.
+fn note_validity(certificate: Certificate, pem: &[u8], now: Timestamp) -> Option<i64> {
     let mut blocks = x509_parser::pem::Pem::iter_from_buffer(pem).map_while(Result::ok);
     let block = blocks.find(|block| block.label == "CERTIFICATE")?;
     let validity = block.parse_x509().ok()?.validity().clone();
     let (start, end) = (validity.not_before.timestamp(), validity.not_after.timestamp());
+    metrics::certificate_expires_in(certificate, end - now.as_second());
     Some(start + (end - start) * 2 / 3)
 }

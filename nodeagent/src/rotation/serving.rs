@@ -11,8 +11,9 @@ use jiff::Timestamp;
 use tracing::warn;
 use x509_parser::extensions::GeneralName;
 
-use super::{Error, due_second, request};
+use super::{Error, note_validity, request};
 use crate::limits;
+use crate::metrics::{self, Certificate};
 
 pub struct Serving {
     /// Holds certificate and key.
@@ -31,6 +32,7 @@ impl Serving {
             pause = match self.renew_if_due(&mut received_at).await {
                 Ok(()) => limits::ROTATION_BACKOFF.first,
                 Err(error) => {
+                    metrics::renewal_failed(Certificate::Server);
                     warn!(
                         error = &error as &dyn std::error::Error,
                         "the serving certificate was not renewed"
@@ -48,7 +50,8 @@ impl Serving {
         hosts.extend(self.addresses.iter().map(IpAddr::to_string));
         // A signer that drops a name, or whose clock is ahead, would only give the same answer again.
         let is_final = received_at.is_some_and(|at| at <= now);
-        if (is_final || fits(&pem, &hosts, now)) && Some(now.as_second()) < due_second(&pem) {
+        let due = note_validity(Certificate::Server, &pem, now);
+        if (is_final || fits(&pem, &hosts, now)) && Some(now.as_second()) < due {
             return Ok(());
         }
         let pem = request::signed(Client::new(self.client.clone())?, &self.node_name, &hosts).await?;

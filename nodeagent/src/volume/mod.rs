@@ -178,7 +178,10 @@ impl Volumes {
                 continue;
             }
             let site = Site { volumes: self, pod, pod_ips, name: &volume.name, held: &held, files: &files };
-            match set_up(&site, volume, &mut mounted).await {
+            let began = std::time::Instant::now();
+            let path = set_up(&site, volume, &mut mounted).await;
+            crate::metrics::volume_set_up(kind_of(volume), path.is_err(), began.elapsed());
+            match path {
                 Ok(path) => drop(mounted.paths.insert(volume.name.clone(), path)),
                 Err(reason) => failure = failure.or(Some(Error { volume: volume.name.clone(), reason })),
             }

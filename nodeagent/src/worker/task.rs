@@ -10,6 +10,7 @@
 use std::collections::BTreeMap;
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Instant;
 
 use balsa_network::policy::{Policies, Protection};
 use jiff::Timestamp;
@@ -31,6 +32,7 @@ use crate::cgroup::{Driver, Hierarchy, Tree};
 use crate::clock;
 use crate::event::{Level, Recorder};
 use crate::limits;
+use crate::metrics::{self, VolumeCount};
 use crate::observe::probe::{Kind, Prober};
 use crate::observe::signal::Signal;
 use crate::pod::backoff::BackoffTable;
@@ -106,6 +108,9 @@ pub struct Worker {
     pub(super) ticket: Ticket,
     /// No agent has admitted or refused the pod yet.
     is_new: bool,
+    /// When a new pod came to the node; None once it has run.
+    arrived_at: Option<Instant>,
+    volume_count: VolumeCount,
     is_adopted: bool,
     /// The runtime did not show the pod at the last look.
     is_blind: bool,
@@ -164,6 +169,8 @@ impl Worker {
         let worker = Self {
             ticket: if is_new { ledger.enqueue(&pod) } else { ledger.restore(&pod) },
             is_new,
+            arrived_at: is_new.then(Instant::now),
+            volume_count: VolumeCount::default(),
             network: shared.network_problem.clone(),
             shared,
             desired,
@@ -208,13 +215,16 @@ impl Worker {
             self.refuse(refusal);
         }
         self.memory.needs_release |= self.shared.devices.holds(facts::uid(&self.pod));
+        let mut operation = if self.is_new { "create" } else { "sync" };
         loop {
             self.take_desired();
+            let began = Instant::now();
             let stopped = self.calls.clone().defer(shutdown.cancelled());
             let next = tokio::select! {
                 next = self.sync() => next,
                 () = stopped => return self.abandon(),
             };
+            metrics::pod_synced(std::mem::replace(&mut operation, "sync"), began.elapsed());
             let Some(next) = next else { return self.abandon() };
             let wait = async {
                 match next {
@@ -482,8 +492,22 @@ impl Worker {
             }
             self.shared.statuses.acting_on(&self.pod).set(target, &status).await;
         }
-        crate::metrics::count_terminations(&self.status, &status);
+        self.record_metrics(&status);
         self.status = status;
+    }
+
+    fn record_metrics(&mut self, status: &PodStatus) {
+        metrics::count_terminations(&self.status, status);
+        let phase = status.phase.as_deref();
+        if let Some(arrived_at) = self.arrived_at.take_if(|_| phase == Some("Running")) {
+            metrics::pod_started(arrived_at.elapsed());
+        }
+        match phase {
+            Some("Succeeded" | "Failed") => self.volume_count.set(0, 0),
+            _ => {
+                self.volume_count.set(super::storage::used_volumes(&self.pod).len(), self.mounted.paths.len())
+            }
+        }
     }
 
     pub(super) fn compute_status(&self, observed: &Observed, plan: &Plan) -> PodStatus {

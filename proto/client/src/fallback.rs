@@ -3,6 +3,8 @@
 //! A call is repeated over REST in two cases, and in both the server has not executed it: the server is not Balsa's, or the
 //! resource is unknown to the gRPC service, which does not forward to aggregated API servers.
 
+use std::time::Instant;
+
 use async_trait::async_trait;
 use bytes::Bytes;
 use tokio::sync::mpsc;
@@ -27,7 +29,21 @@ impl FallbackTransport {
         Self { grpc: GrpcTransport::over(connection.clone()), connection, rest }
     }
 
-    async fn call<'a, T, F>(&'a self, call: impl Fn(&'a dyn Transport) -> F) -> Result<T, Error>
+    async fn call<'a, T, F>(
+        &'a self,
+        method: &'static str,
+        call: impl Fn(&'a dyn Transport) -> F,
+    ) -> Result<T, Error>
+    where
+        F: Future<Output = Result<T, Error>>,
+    {
+        let began = Instant::now();
+        let result = self.send(call).await;
+        crate::metrics::request_ended(method, result.as_ref().err(), began.elapsed());
+        result
+    }
+
+    async fn send<'a, T, F>(&'a self, call: impl Fn(&'a dyn Transport) -> F) -> Result<T, Error>
     where
         F: Future<Output = Result<T, Error>>,
     {
@@ -44,31 +60,31 @@ impl FallbackTransport {
 #[async_trait]
 impl Transport for FallbackTransport {
     async fn get(&self, request: GetRequest) -> Result<Bytes, Error> {
-        self.call(|transport| transport.get(request.clone())).await
+        self.call("GET", |transport| transport.get(request.clone())).await
     }
 
     async fn list(&self, request: ListRequest) -> Result<(Vec<Bytes>, u64), Error> {
-        self.call(|transport| transport.list(request.clone())).await
+        self.call("GET", |transport| transport.list(request.clone())).await
     }
 
     async fn create(&self, request: CreateRequest) -> Result<Bytes, Error> {
-        self.call(|transport| transport.create(request.clone())).await
+        self.call("POST", |transport| transport.create(request.clone())).await
     }
 
     async fn update(&self, request: UpdateRequest) -> Result<Bytes, Error> {
-        self.call(|transport| transport.update(request.clone())).await
+        self.call("PUT", |transport| transport.update(request.clone())).await
     }
 
     async fn patch(&self, request: PatchRequest) -> Result<Bytes, Error> {
-        self.call(|transport| transport.patch(request.clone())).await
+        self.call("PATCH", |transport| transport.patch(request.clone())).await
     }
 
     async fn delete(&self, request: DeleteRequest) -> Result<Bytes, Error> {
-        self.call(|transport| transport.delete(request.clone())).await
+        self.call("DELETE", |transport| transport.delete(request.clone())).await
     }
 
     async fn discover(&self) -> Result<Vec<ResourceType>, Error> {
-        self.call(|transport| transport.discover()).await
+        self.call("GET", |transport| transport.discover()).await
     }
 
     /// On a server without gRPC the first stream breaks, and subscribers open the next one over REST.

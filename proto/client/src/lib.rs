@@ -26,6 +26,8 @@ mod fallback;
 mod json;
 mod lean;
 pub mod lease_lock;
+#[doc(hidden)]
+pub mod metrics;
 pub mod object;
 pub mod reflector;
 mod rest;

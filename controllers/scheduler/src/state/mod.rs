@@ -100,7 +100,8 @@ impl State {
             return true;
         }
         let decision = decide(&self.policy, &pod, &self.snapshot, &mut self.rotation).instrument(span).await;
-        self.now = clock();
+        let began = std::mem::replace(&mut self.now, clock());
+        metrics::decided(self.now - began);
         match decision {
             Ok(Decision::Place(placement)) => self.assume(vec![(pod, placement)]),
             Ok(Decision::Wait(unfit)) => self.park(pod, unfit),
@@ -199,6 +200,9 @@ impl State {
             && let Some(profile) = self.queue.get(uid).and_then(|pod| self.policy.profile_of(pod))
         {
             metrics::attempt(profile.name, status, number, self.now - began);
+            if let (Status::Success, Some(first)) = (status, self.queue.first_attempted(uid)) {
+                metrics::scheduled(self.now - first);
+            }
         }
     }
 
