@@ -104,7 +104,7 @@ enum Verb {
     /// Run the node agent, with the kubelet's flags.
     Nodeagent {
         #[command(flatten)]
-        args: Box<balsa_nodeagent::Args>,
+        args: Box<components::node::Args>,
         #[command(flatten)]
         supervision: up::node_process::Supervision,
     },

@@ -6,6 +6,8 @@ use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use balsa_base::flags::gates;
+use balsa_base::flags::kubernetes::{Features, Gate};
 use balsa_client::ClientConfig;
 use k8s_openapi::api::core::v1::Taint;
 
@@ -22,6 +24,10 @@ use crate::runtime::containerd;
 use crate::serve::rotate;
 use crate::{cgroup, limits};
 use crate::{devices, eviction, image_gc, shutdown};
+
+/// The feature gates that turn off a part of the agent's API.
+pub(crate) const SERVER_GATES: [Gate; 4] =
+    [Gate::ComponentFlagz, Gate::ComponentStatusz, Gate::ContainerCheckpoint, Gate::PodsApi];
 
 /// Which runtime is used.
 #[derive(Debug, Clone)]
@@ -204,6 +210,18 @@ impl NodeConfig {
             reserved: self.reserved,
             thresholds: self.thresholds,
             node_name: self.client.is_some().then(|| self.node_name.clone()),
+        }
+    }
+
+    /// Takes `NAME=true|false` pairs. A gate that they do not name keeps its value.
+    pub fn set_feature_gates(&mut self, text: &str) {
+        let features = &mut self.server.restrictions.features;
+        let values = SERVER_GATES.map(|gate| {
+            format!("{}={}", gate.name(), gates::value(text, gate.name()).unwrap_or(features.is_on(gate)))
+        });
+        *features = Features::of(&values.join(","));
+        if let Some(is_on) = gates::value(text, "MemoryQoS") {
+            self.resources.cgroups.memory_qos.is_disabled = !is_on;
         }
     }
 

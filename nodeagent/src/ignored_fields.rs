@@ -4,15 +4,15 @@
 
 use serde_json::Value;
 
+use crate::config::SERVER_GATES;
 use crate::config_file::{self, Document};
 
 const UPSTREAM_FIELDS: &str = include_str!("upstream_fields.txt");
 
 /// The fields in which `0` or `false` does not mean the default, and why it has no effect.
-const ZERO_IS_A_CHOICE: [(&str, &str); 8] = [
+const ZERO_IS_A_CHOICE: [(&str, &str); 7] = [
     ("cgroupsPerQOS", "pods always get cgroups"),
     ("enableControllerAttachDetach", "the controllers attach volumes"),
-    ("featureGates", "the agent has no feature gates"),
     ("imageGCHighThresholdPercent", "it must be above the low threshold"),
     ("iptables.masqueradeBit", "the bit is always 14"),
     ("nftables.masqueradeBit", "the bit is always 14"),
@@ -35,7 +35,7 @@ pub fn warnings(document: &Document) -> Vec<String> {
 
 fn of_field(known: &[&str], name: &str, value: &Value) -> Vec<String> {
     let prefix = format!("{name}.");
-    let mut inner = value.as_object().into_iter().flatten();
+    let inner = value.as_object().into_iter().flatten();
     if known.iter().any(|field| field.starts_with(&prefix)) {
         return inner
             .flat_map(|(field, value)| of_field(known, &format!("{prefix}{field}"), value))
@@ -44,7 +44,14 @@ fn of_field(known: &[&str], name: &str, value: &Value) -> Vec<String> {
     if !known.contains(&name) {
         return vec![format!("upstream has no field {name}: check its spelling")];
     }
-    let is_zero = value == 0 || value == false || inner.any(|(_, value)| value == false);
+    if name == "featureGates" {
+        let acts = |gate: &str| gate == "MemoryQoS" || SERVER_GATES.iter().any(|known| known.name() == gate);
+        let ignored = inner.filter(|(gate, value)| **value == false && !acts(gate));
+        return ignored
+            .map(|(gate, _)| format!("featureGates: {gate}: false has no effect on the agent: remove it"))
+            .collect();
+    }
+    let is_zero = value == 0 || value == false;
     let ignored = ZERO_IS_A_CHOICE.iter().filter(|(field, _)| is_zero && *field == name);
     ignored.map(|(_, reason)| format!("{name}: {value} has no effect, because {reason}: remove it")).collect()
 }

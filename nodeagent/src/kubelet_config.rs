@@ -53,6 +53,10 @@ pub fn apply_fields(document: &Document, config: &mut NodeConfig) -> Vec<String>
 }
 
 fn apply_field(name: &str, value: &Value, config: &mut NodeConfig) -> Result<(), String> {
+    if name == "featureGates" {
+        let gates = balsa_base::json::entries(value).map(|(gate, is_on)| format!("{gate}={is_on}"));
+        config.set_feature_gates(&gates.collect::<Vec<_>>().join(","));
+    }
     match name {
         "apiVersion" | "kind" => {}
         "address" | "port" | "tlsCertFile" | "tlsPrivateKeyFile" | "podLogsDir" | "containerLogMaxSize"

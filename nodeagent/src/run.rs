@@ -17,6 +17,7 @@
 
 use std::sync::Arc;
 
+use balsa_base::flags::kubernetes::Gate;
 use balsa_base::task::SpawnBoxed;
 use balsa_client::Client;
 use balsa_network::pod_network::Mode;
@@ -269,7 +270,9 @@ async fn start_server(
     tasks: &TaskTracker,
     shutdown: &CancellationToken,
 ) -> Result<(), Error> {
-    if let Some(encoder) = config.pod_encoder {
+    if let Some(encoder) =
+        config.pod_encoder.filter(|_| config.server.restrictions.features.is_on(Gate::PodsApi))
+    {
         let pods_api = serve::pods_api::serve(config.root_dir.clone(), context.pods.clone(), encoder);
         tasks.spawn_boxed(shutdown.clone().run_until_cancelled_owned(pods_api));
     }

@@ -76,6 +76,15 @@ fn the_file_of_kops_starts_a_node_and_restrictions_act() -> Result<()> {
         answers(&m1, "http://127.0.0.1:10256/healthz", "503")?;
         answers(&m1, "http://127.0.0.1:10256/livez", "200")?;
 
+        configure("{kind: KubeletConfiguration, featureGates: {ComponentStatusz: false}}")?;
+        m1.restart("up --feature-gates=ComponentFlagz=false,PodsAPI=false")?;
+        let admin =
+            "--cert /var/lib/balsa/pki/admin.crt --key /var/lib/balsa/pki/admin.key https://127.0.0.1:6443";
+        answers(&m1, &format!("{admin}/statusz"), "200")?;
+        for page in [format!("{admin}/flagz"), format!("{trusted}/flagz"), format!("{trusted}/statusz")] {
+            answers(&m1, &page, "404")?;
+        }
+
         configure("{kind: KubeletConfiguration, enableServer: false, cpuCFSQuotaPeriod: 20ms}")?;
         m1.restart("up")?;
         m1.kubectl("taint node m1 ToBeDeletedByClusterAutoscaler- node-role.kubernetes.io/control-plane-")?;

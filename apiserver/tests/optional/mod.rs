@@ -1,6 +1,7 @@
 //! Alpha and beta kinds: how they are switched on and off, and the guards that look beyond one object.
 
 mod certificates;
+mod gates;
 
 use serde_json::{Value, json};
 

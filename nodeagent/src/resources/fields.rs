@@ -16,7 +16,6 @@ use crate::image_gc::Policy;
 pub fn apply_field(name: &str, value: &Value, config: &mut NodeConfig) -> Result<bool, String> {
     let Protection { eviction, image_gc, cgroups, shutdown, .. } = &mut config.resources;
     shutdown.is_configured |= name.starts_with("shutdownGracePeriod");
-    cgroups.memory_qos.is_disabled |= name == "featureGates" && value["MemoryQoS"] == false;
     match name {
         "evictionSoft" => eviction.soft = Thresholds::from_signals(&read(value)?)?,
         "evictionSoftGracePeriod" => eviction.set_soft_grace(&read(value)?)?,

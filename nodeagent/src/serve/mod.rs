@@ -33,6 +33,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use balsa_base::client_cert::log_failed_handshake;
+use balsa_base::flags::kubernetes::Features;
 use balsa_base::head::Head;
 use balsa_base::listener::{Accepted, Connections, Limits};
 use balsa_base::tls_choice::TlsChoice;
@@ -73,6 +74,8 @@ pub(crate) struct Restrictions {
     pub refuses_system_logs: bool,
     /// `authentication.webhook.enabled: false`
     pub refuses_tokens: bool,
+    /// `featureGates`
+    pub features: Features,
 }
 
 pub struct Server {

@@ -4,6 +4,7 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 
+use balsa_base::flags::kubernetes::Gate;
 use balsa_client::ObjectKey;
 use balsa_wire::cri as api;
 use bytes::Bytes;
@@ -130,7 +131,16 @@ pub(super) async fn answer_within(
     let asked = Asked::new(request.uri());
     let words: Vec<&str> = asked.words.iter().map(String::as_str).collect();
     let is_get = request.method() == Method::GET;
+    let gate = match words.first() {
+        Some(&"statusz") => Some(Gate::ComponentStatusz),
+        Some(&"flagz") => Some(Gate::ComponentFlagz),
+        Some(&"checkpoint") => Some(Gate::ContainerCheckpoint),
+        _ => None,
+    };
     let result = match words.as_slice() {
+        _ if gate.is_some_and(|gate| !restrictions.features.is_on(gate)) => {
+            Err(not_found("404 page not found".to_owned()))
+        }
         ["healthz"] | ["healthz", "ping"] => Ok(Response::new(full("ok"))),
         ["statusz" | "flagz"] => {
             let page =

@@ -8,6 +8,9 @@ use jiff::Timestamp;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
+use crate::flags::gates;
+use crate::flags::kubernetes::Gate;
+
 const RELEASE: &str = "1.37";
 const NOTICE: &str = "Warning: This endpoint is not meant to be machine parseable, has no formatting compatibility guarantees and is for debugging purposes only.";
 const OBJECT_VERSIONS: [&str; 2] = ["v1beta1", "v1alpha1"];
@@ -35,16 +38,20 @@ pub fn record(component: &str, command: &Command, matches: &ArgMatches) {
         .or_insert_with(|| Start { time: Timestamp::now(), flags: flags.collect() });
 }
 
-/// Returns the content type and the page. `paths` are the component's other pages for operators.
+/// Returns the content type and the page, unless `--feature-gates` turns it off. `paths` are the component's other pages for operators.
 pub fn page(
     component: &str,
     path: &str,
     paths: &[&str],
     headers: &HeaderMap,
 ) -> Option<(&'static str, String)> {
-    let (page, kind) =
-        [("statusz", "Statusz"), ("flagz", "Flagz")].into_iter().find(|it| path.trim_matches('/') == it.0)?;
+    let pages = [("statusz", "Statusz", Gate::ComponentStatusz), ("flagz", "Flagz", Gate::ComponentFlagz)];
+    let (page, kind, gate) = pages.into_iter().find(|it| path.trim_matches('/') == it.0)?;
     let Start { time, flags } = STARTS.lock().get(component)?.clone();
+    let gates = flags.get("feature-gates").map(|text| text.replace("kube:", "")).unwrap_or_default();
+    if gates::value(&gates, gate.name()) == Some(false) {
+        return None;
+    }
     let name = upstream_name(component);
     let (mut object, lines) = if page == "flagz" {
         (json!({ "flags": flags }), flags.iter().map(|(flag, value)| format!("{flag}={value}\n")).collect())

@@ -66,7 +66,7 @@ pub struct ClusterFlags {
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     node_load_balancer: Option<bool>,
 
-    /// Feature gates of the control plane, as comma-separated NAME=true|false.
+    /// Feature gates of all components, as comma-separated NAME=true|false.
     #[arg(long, value_name = "GATES", value_parser = gates::parse)]
     feature_gates: Option<String>,
 

@@ -128,7 +128,7 @@ pub fn check(settings: &Settings, part: Part) -> Result<()> {
         Part::Cloud => line.parse::<CloudArgs>().map(drop),
         Part::Scheduler => line.parse::<SchedulerArgs>().map(drop),
         Part::Ingress => line.parse::<balsa_ingress::Args>().map(drop),
-        Part::NodeAgent => line.parse::<balsa_nodeagent::Args>().map(drop),
+        Part::NodeAgent => line.parse::<node::Args>().map(drop),
         Part::Keeper => Ok(()),
     }
 }
@@ -295,6 +295,7 @@ impl<'a> Line<'a> {
         self.flag("pod-manifest-path", layout.manifests_dir().display());
         self.optional("container-runtime-endpoint", self.settings.runtime_socket());
         self.optional("allowed-unsafe-sysctls", args.allowed_unsafe_sysctls.as_ref());
+        self.optional("feature-gates", state.cluster.feature_gates.as_ref());
         self.flag("cluster-dns", state.cluster.dns_address());
         self.flag("cluster-domain", &state.cluster.domain);
         self.flag("cluster-cidr", state.cluster.pod_range);

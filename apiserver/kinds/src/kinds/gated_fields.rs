@@ -54,6 +54,26 @@ const OF_VOLUMES: &[Gated] = &[
     ("projected.sources[].serviceAccountToken", "user", FILE_OWNERS),
 ];
 
+/// The resource, parent and name of fields whose gate is on by default. `POD` is any pod spec, and `STATUSES` are those of containers.
+const SWITCHED: &[(&str, &str, &str, Gate)] = &[
+    (POD, "", "resources", Gate::PodLevelResources),
+    (POD, ".containers[]", "restartPolicy", Gate::ContainerRestartRules),
+    (POD, ".containers[]", "restartPolicyRules", Gate::ContainerRestartRules),
+    (POD, ".initContainers[]", "restartPolicyRules", Gate::ContainerRestartRules),
+    (POD, ".topologySpreadConstraints[]", "matchLabelKeys", Gate::MatchLabelKeysInPodTopologySpread),
+    (STATUSES, "", "allocatedResourcesStatus", Gate::ResourceHealthStatus),
+    (STATUSES, ".allocatedResourcesStatus[].resources[]", "message", Gate::ResourceHealthStatusMessage),
+    ("pods", "status", "resources", Gate::PodLevelResize),
+    ("pods", "status", "allocatedResources", Gate::PodLevelResize),
+    ("csidrivers", "spec", "preventPodSchedulingIfMissing", Gate::VolumeLimitScaling),
+    ("deployments", "status", "terminatingReplicas", Gate::TerminatingReplicas),
+    ("nodes", "status.nodeInfo", "runningInUserNamespace", Gate::KubeletInUserNamespace),
+    ("replicasets", "status", "terminatingReplicas", Gate::TerminatingReplicas),
+    ("statefulsets", "spec.updateStrategy.rollingUpdate", "maxUnavailable", Gate::MaxUnavailableStatefulSet),
+];
+const POD: &str = "pod spec";
+const STATUSES: &str = "container statuses";
+
 pub fn drop_gated_fields(
     kind: &Kind,
     features: Features,
@@ -109,6 +129,19 @@ fn nested_fields_in_use(object: &mut Value, spec: &str) -> BTreeSet<(String, &'s
 
 /// `visit` gets the pattern of the field's parent, the field, and its gate.
 fn each_gated_field(kind: &Kind, features: Features, mut visit: impl FnMut(&str, &str, &str)) {
+    for (resource, at, field, gate) in SWITCHED.iter().filter(|(.., gate)| !features.is_on(*gate)) {
+        let parents = match *resource {
+            POD => kind.pod_spec_path().into_iter().collect(),
+            STATUSES if kind.plural == "pods" => vec![
+                "status.containerStatuses[]",
+                "status.initContainerStatuses[]",
+                "status.ephemeralContainerStatuses[]",
+            ],
+            plural if kind.plural == plural => vec![""],
+            _ => Vec::new(),
+        };
+        parents.iter().for_each(|parent| visit(&format!("{parent}{at}"), field, gate.name()));
+    }
     if let Some(at) = kind.pod_spec_path() {
         visit(at, "evictionResponders", "EvictionRequestAPI");
         if !features.is_on(Gate::GenericWorkload) {

@@ -10,7 +10,7 @@ use super::cursor::judge;
 use super::{Kind, address, event, ingress, job, pod, pod_group_beta, storage};
 use crate::check::Errors;
 use crate::policy::STATIC_SUFFIX;
-use crate::walk::{child, remove};
+use crate::walk::{child, each, remove};
 
 impl Kind {
     /// Whether a new object, before its defaults, is a Job that will take the labels of its template.
@@ -65,11 +65,32 @@ impl Kind {
             {
                 errors.push(FieldError::invalid("spec.minReplicas", 0, "must be greater than or equal to 1"));
             }
+            ("certificates.k8s.io", "podcertificaterequests", Some(_)) => {
+                errors.retain(|error| !error.field.starts_with("spec."));
+            }
+            ("", "pods", Some(old))
+                if !features.is_on(Gate::PodLevelResize)
+                    && new["spec"]["resources"] != old["spec"]["resources"] =>
+            {
+                errors.push(needs_gate("spec.resources", "cannot be changed", Gate::PodLevelResize));
+            }
             ("admissionregistration.k8s.io", _, None) => {
                 errors.extend(judge(new, |new| new.at("metadata.name").name(reserved_name)))
             }
             ("events.k8s.io", "events", _) => event::validate_grouped(new, old, errors),
             _ => {}
+        }
+        let gate = [Gate::ContainerRestartRules, Gate::RestartAllContainers]
+            .into_iter()
+            .find(|gate| !features.is_on(*gate));
+        if let (Some(gate), Some(spec)) = (gate, self.pod_spec_path())
+            && old.is_none_or(|old| gated_restarts(old, spec, gate).is_empty())
+        {
+            errors.extend(
+                gated_restarts(new, spec, gate)
+                    .iter()
+                    .map(|field| needs_gate(field, "cannot have this value", gate)),
+            );
         }
         let is_always_strict =
             ["ipaddresses", "servicecidrs"].iter().any(|plural| self.is("networking.k8s.io", plural));
@@ -77,6 +98,27 @@ impl Kind {
             errors.retain(|error| !address::is_strict_only(error));
         }
     }
+}
+
+fn needs_gate(field: &str, problem: &str, gate: Gate) -> FieldError {
+    FieldError::forbidden(field, format!("{problem} while the feature gate {} is off", gate.name()))
+}
+
+/// The fields of a pod spec whose value needs the gate. Fields that need it with any value have been dropped.
+fn gated_restarts(object: &Value, spec: &str, gate: Gate) -> Vec<String> {
+    let mut fields = Vec::new();
+    for list in ["containers[]", "initContainers[]"] {
+        each(object, &format!("{spec}.{list}.restartPolicyRules[]"), &mut |at, rule| {
+            fields.extend((rule["action"] == "RestartAllContainers").then(|| format!("{at}.action")));
+        });
+    }
+    if gate == Gate::ContainerRestartRules {
+        each(object, &format!("{spec}.initContainers[]"), &mut |at, container| {
+            let policy = container["restartPolicy"].as_str().filter(|policy| *policy != "Always");
+            fields.extend(policy.map(|_| format!("{at}.restartPolicy")));
+        });
+    }
+    fields
 }
 
 pub(super) fn reserved_name(name: &str) -> Vec<String> {

@@ -37,7 +37,8 @@ pub fn is_on(gates: &str, name: &str) -> bool {
 }
 
 /// The last value that such a text gives the gate, if it names it.
-pub(super) fn value(gates: &str, name: &str) -> Option<bool> {
+#[doc(hidden)]
+pub fn value(gates: &str, name: &str) -> Option<bool> {
     let mut said = gates.split(',').filter_map(|part| part.trim().split_once('='));
     said.rfind(|(gate, _)| *gate == name).and_then(|(_, value)| super::value::boolean(value).ok())
 }

@@ -51,7 +51,7 @@ impl Supervision {
     }
 
     /// An error goes to the parent, which prints it.
-    pub async fn run(self, args: balsa_nodeagent::Args, shutdown: CancellationToken) -> Result<()> {
+    pub async fn run(self, args: node::Args, shutdown: CancellationToken) -> Result<()> {
         let reports = attach().context("report to balsa up, which alone may give --supervised-pid-file")?;
         let level = self.supervised_log_level.as_deref().unwrap_or("info");
         logging::init_machine(level, self.supervised_log_format.unwrap_or(Format::Auto));
@@ -62,12 +62,7 @@ impl Supervision {
         std::process::exit(0)
     }
 
-    async fn serve(
-        self,
-        args: balsa_nodeagent::Args,
-        reports: &UnixDatagram,
-        stop: CancellationToken,
-    ) -> Result<()> {
+    async fn serve(self, args: node::Args, reports: &UnixDatagram, stop: CancellationToken) -> Result<()> {
         let path = self.supervised_pid_file.unwrap_or_default();
         let lock =
             lock_with_pid(&path)?.with_context(|| format!("another node agent holds {}", path.display()))?;

@@ -27,6 +27,21 @@ pub enum Gate {
     StorageVersionApi,
     StorageVersionMigrator,
     StrictIpCidrValidation,
+    ComponentFlagz,
+    ComponentStatusz,
+    ContainerCheckpoint,
+    ContainerRestartRules,
+    TerminatingReplicas,
+    PodLevelResize,
+    KubeletInUserNamespace,
+    MatchLabelKeysInPodTopologySpread,
+    MaxUnavailableStatefulSet,
+    PodLevelResources,
+    PodsApi,
+    ResourceHealthStatus,
+    ResourceHealthStatusMessage,
+    RestartAllContainers,
+    VolumeLimitScaling,
 }
 
 /// `gates.txt` has the defaults.
@@ -48,6 +63,21 @@ const SWITCHES: &[(Gate, &str)] = &[
     (Gate::StorageVersionApi, "StorageVersionAPI"),
     (Gate::StorageVersionMigrator, "StorageVersionMigrator"),
     (Gate::StrictIpCidrValidation, "StrictIPCIDRValidation"),
+    (Gate::ComponentFlagz, "ComponentFlagz"),
+    (Gate::ComponentStatusz, "ComponentStatusz"),
+    (Gate::ContainerCheckpoint, "ContainerCheckpoint"),
+    (Gate::ContainerRestartRules, "ContainerRestartRules"),
+    (Gate::TerminatingReplicas, "DeploymentReplicaSetTerminatingReplicas"),
+    (Gate::PodLevelResize, "InPlacePodLevelResourcesVerticalScaling"),
+    (Gate::KubeletInUserNamespace, "KubeletInUserNamespace"),
+    (Gate::MatchLabelKeysInPodTopologySpread, "MatchLabelKeysInPodTopologySpread"),
+    (Gate::MaxUnavailableStatefulSet, "MaxUnavailableStatefulSet"),
+    (Gate::PodLevelResources, "PodLevelResources"),
+    (Gate::PodsApi, "PodsAPI"),
+    (Gate::ResourceHealthStatus, "ResourceHealthStatus"),
+    (Gate::ResourceHealthStatusMessage, "ResourceHealthStatusMessage"),
+    (Gate::RestartAllContainers, "RestartAllContainersOnContainerExits"),
+    (Gate::VolumeLimitScaling, "VolumeLimitScaling"),
 ];
 
 /// The first gate of a pair can be on only while the second is. Without a value, it goes off with the second.
