@@ -382,7 +382,8 @@ fn rows() -> Vec<Kind> {
         .in_api_extensions()
         .counts_generations()
         .needs_resource_version()
-        .hooks(admission_policy::MUTATING_POLICY),
+        .hooks(admission_policy::MUTATING_POLICY)
+        .prints(print::MUTATING_POLICY),
         cluster(
             ADMISSION,
             "v1",
@@ -395,7 +396,8 @@ fn rows() -> Vec<Kind> {
         .in_api_extensions()
         .counts_generations()
         .needs_resource_version()
-        .hooks(admission_policy::MUTATING_BINDING),
+        .hooks(admission_policy::MUTATING_BINDING)
+        .prints(print::POLICY_BINDING),
         cluster(
             ADMISSION,
             "v1",
@@ -419,7 +421,8 @@ fn rows() -> Vec<Kind> {
         .with_status(const { &[status("ValidatingAdmissionPolicy")] })
         .counts_generations()
         .needs_resource_version()
-        .hooks(admission_policy::POLICY),
+        .hooks(admission_policy::POLICY)
+        .prints(print::VALIDATING_POLICY),
         cluster(
             ADMISSION,
             "v1",
@@ -432,7 +435,8 @@ fn rows() -> Vec<Kind> {
         .in_api_extensions()
         .counts_generations()
         .needs_resource_version()
-        .hooks(admission_policy::BINDING),
+        .hooks(admission_policy::BINDING)
+        .prints(print::POLICY_BINDING),
         cluster(
             ADMISSION,
             "v1",
@@ -461,7 +465,7 @@ fn rows() -> Vec<Kind> {
         .needs_resource_version()
         .judges_changes_alone()
         .hooks(extension::DEFINITION)
-        .prints(print::CREATED_AT),
+        .prints(print::DEFINITION),
         // scheduling.k8s.io
         cluster("scheduling.k8s.io", "v1", Words("PriorityClass", "priorityclasses", "priorityclass"))
             .short(&["pc"])

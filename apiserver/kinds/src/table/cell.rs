@@ -110,11 +110,12 @@ pub(super) fn containers(object: &Value, pod_spec: &str) -> (Value, Value) {
 }
 
 pub(super) fn access_modes(object: &Value, pointer: &str) -> String {
-    let short = |mode: &&str| match *mode {
-        "ReadWriteOnce" => "RWO",
-        "ReadOnlyMany" => "ROX",
-        "ReadWriteMany" => "RWX",
-        _ => "RWOP",
-    };
-    strings(object, pointer).iter().map(short).collect::<Vec<_>>().join(",")
+    let all = [
+        ("ReadWriteOnce", "RWO"),
+        ("ReadOnlyMany", "ROX"),
+        ("ReadWriteMany", "RWX"),
+        ("ReadWriteOncePod", "RWOP"),
+    ];
+    let modes = strings(object, pointer);
+    all.iter().filter(|(mode, _)| modes.contains(mode)).map(|(_, short)| *short).collect::<Vec<_>>().join(",")
 }

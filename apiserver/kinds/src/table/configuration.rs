@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::cell::{NONE, age, amount_or, name, number, text, text_or};
+use super::cell::{NONE, age, name, number, text, text_or};
 use super::{AGE, NAME, Printer, human, integer, string};
 use crate::walk::{int, items, text as plain};
 
@@ -57,12 +57,13 @@ pub const PRIORITY_LEVEL: Printer = Printer {
         AGE,
     ],
     row: |object, now| {
-        let queuing =
-            |field: &str| amount_or(object, &format!("/spec/limited/limitResponse/queuing/{field}"), NONE);
+        let limit =
+            |field: &str| int(object, &format!("/spec/limited/{field}")).map_or(NONE.into(), Value::from);
+        let queuing = |field: &str| limit(&format!("limitResponse/queuing/{field}"));
         vec![
             name(object),
             text(object, "/spec/type"),
-            amount_or(object, "/spec/limited/nominalConcurrencyShares", NONE),
+            limit("nominalConcurrencyShares"),
             queuing("queues"),
             queuing("handSize"),
             queuing("queueLengthLimit"),
@@ -79,7 +80,7 @@ pub const RESOURCE_CLAIM: Printer = Printer {
             words.push("deleted");
         }
         match object.pointer("/status/allocation") {
-            None => words.push("pending"),
+            None => words.extend(words.is_empty().then_some("pending")),
             Some(_) => words.push("allocated"),
         }
         if !items(object, "/status/reservedFor").is_empty() {

@@ -1,10 +1,41 @@
-//! API services, and the components that the server looks at.
+//! Custom resource definitions, API services, and the components that the server looks at.
 
 use serde_json::Value;
 
-use super::cell::{NONE, age, name};
-use super::{AGE, NAME, Printer, string};
-use crate::walk::{items, text};
+use super::cell::{NONE, age, name, strings};
+use super::{AGE, CREATED, NAME, Printer, boolean, string};
+use crate::walk::{flag, items, text};
+
+pub(crate) const DEFINITION: Printer = Printer {
+    columns: &[
+        NAME,
+        string("Scope", "Whether its objects belong to a namespace."),
+        string("Versions", "Versions that are served."),
+        CREATED,
+        string("Group", "API group of its objects.").wide(),
+        string("Kind", "Kind of its objects.").wide(),
+        string("ShortNames", "Abbreviations for kubectl.").wide(),
+        boolean("Established", "Whether its objects are served.").wide(),
+    ],
+    row: |object, _| {
+        let served = items(object, "/spec/versions").iter().filter(|version| flag(version, "/served"));
+        let mark = |version: &Value| if flag(version, "/storage") { "(storage)" } else { "" };
+        let mut versions: Vec<_> =
+            served.map(|version| [text(version, "/name"), mark(version)].concat()).collect();
+        versions.sort();
+        let mut conditions = items(object, "/status/conditions").iter();
+        vec![
+            name(object),
+            text(object, "/spec/scope").into(),
+            versions.join(",").into(),
+            text(object, "/metadata/creationTimestamp").into(),
+            text(object, "/spec/group").into(),
+            text(object, "/spec/names/kind").into(),
+            strings(object, "/spec/names/shortNames").join(",").into(),
+            conditions.any(|one| one["type"] == "Established" && one["status"] == "True").into(),
+        ]
+    },
+};
 
 pub const API_SERVICE: Printer = Printer {
     columns: &[

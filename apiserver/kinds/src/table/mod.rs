@@ -3,6 +3,7 @@
 //! In: an object as JSON and the time. Out: `meta.k8s.io/v1` Table parts. A kind without columns of its own
 //! prints its name and its age. Wide columns have priority 1.
 
+mod admission;
 mod cell;
 mod configuration;
 mod duration;
@@ -19,6 +20,7 @@ mod workload;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
+pub(crate) use admission::*;
 pub use configuration::*;
 pub use duration::human;
 pub use extension::*;

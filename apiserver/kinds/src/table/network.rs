@@ -92,8 +92,9 @@ pub const IP_ADDRESS: Printer = Printer {
     columns: &[NAME, string("ParentRef", "Object that holds the address."), AGE],
     row: |object, now| {
         let parent = |field: &str| plain(object, &format!("/spec/parentRef/{field}"));
-        let parts = [parent("group"), parent("resource"), parent("namespace"), parent("name")];
-        let path = parts.iter().skip_while(|part| part.is_empty()).filter(|part| !part.is_empty());
+        let resource = format!("{}.{}", parent("resource"), parent("group")).to_lowercase();
+        let parts = [resource.trim_end_matches('.'), parent("namespace"), parent("name")];
+        let path = parts.iter().filter(|part| !part.is_empty());
         vec![name(object), path.copied().collect::<Vec<_>>().join("/").into(), age(object, now)]
     },
 };

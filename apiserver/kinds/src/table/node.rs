@@ -46,10 +46,7 @@ pub const SECRET: Printer = Printer {
     },
 };
 
-pub const SERVICE_ACCOUNT: Printer = Printer {
-    columns: &[NAME, integer("Secrets", "Number of listed secrets."), AGE],
-    row: |object, now| vec![name(object), items(object, "/secrets").len().into(), age(object, now)],
-};
+pub const SERVICE_ACCOUNT: Printer = super::NAME_AND_AGE;
 
 pub const LEASE: Printer = Printer {
     columns: &[NAME, string("Holder", "Who holds the lease."), AGE],
@@ -82,9 +79,19 @@ fn node(object: &Value, now: Timestamp) -> Vec<Value> {
         address(object, "InternalIP").into(),
         address(object, "ExternalIP").into(),
         text_or(object, "/status/nodeInfo/osImage", UNKNOWN),
-        text_or(object, "/status/nodeInfo/kernelVersion", UNKNOWN),
+        kernel(object).into(),
         text_or(object, "/status/nodeInfo/containerRuntimeVersion", UNKNOWN),
     ]
+}
+
+fn kernel(node: &Value) -> String {
+    let version = Some(plain(node, "/status/nodeInfo/kernelVersion"))
+        .filter(|text| !text.is_empty())
+        .unwrap_or(UNKNOWN);
+    match plain(node, "/status/nodeInfo/architecture") {
+        "" => version.to_owned(),
+        architecture => format!("{version} ({architecture})"),
+    }
 }
 
 fn node_status(object: &Value) -> String {
@@ -141,7 +148,10 @@ fn event(object: &Value, now: Timestamp) -> Vec<Value> {
         since(&last, now),
         text(object, "/type"),
         text(object, "/reason"),
-        format!("{kind}/{}", plain(object, &format!("{about}/name"))).into(),
+        match plain(object, &format!("{about}/name")) {
+            "" => kind.into(),
+            name => format!("{kind}/{name}").into(),
+        },
         text(object, &format!("{about}/fieldPath")),
         event_source(object).into(),
         pick("/message", "/note").trim().into(),
@@ -153,15 +163,10 @@ fn event(object: &Value, now: Timestamp) -> Vec<Value> {
 
 fn event_source(object: &Value) -> String {
     let old = if object.get("source").is_some() { "/source" } else { "/deprecatedSource" };
-    let component = plain(object, &format!("{old}/component"));
-    let host = plain(object, &format!("{old}/host"));
-    let parts: Vec<&str> = match component {
-        "" => ["/reportingComponent", "/reportingController", "/reportingInstance"]
-            .iter()
-            .map(|at| plain(object, at))
-            .filter(|part| !part.is_empty())
-            .collect(),
-        component => [component, host].into_iter().filter(|part| !part.is_empty()).collect(),
-    };
+    let first_of =
+        |pointers: &[&str]| pointers.iter().map(|at| plain(object, at)).find(|part| !part.is_empty());
+    let component = first_of(&[&format!("{old}/component"), "/reportingComponent", "/reportingController"]);
+    let instance = first_of(&[&format!("{old}/host"), "/reportingInstance"]);
+    let parts: Vec<&str> = component.into_iter().chain(instance).collect();
     parts.join(", ")
 }

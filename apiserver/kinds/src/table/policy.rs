@@ -119,18 +119,19 @@ fn metric(spec: &Value, current: Option<&Value>) -> String {
         "resource" | "containerResource" => format!("{}: ", plain(spec, &format!("/{source}/name"))),
         _ => String::new(),
     };
-    let read = |place: &Value, field: &str| -> Option<String> {
-        if let Some(share) = int(place, &format!("/{source}/{field}/averageUtilization")) {
-            return Some(format!("{share}%"));
-        }
-        ["averageValue", "value"].iter().find_map(|name| {
-            let found = plain(place, &format!("/{source}/{field}/{name}"));
-            (!found.is_empty()).then(|| found.to_owned())
-        })
+    let target = &spec[source]["target"];
+    let field = match source {
+        _ if !target["averageValue"].is_null() => "averageValue",
+        "resource" | "containerResource" => "averageUtilization",
+        _ => "value",
     };
-    let wanted = read(spec, "target").unwrap_or_else(|| "<auto>".to_owned());
-    let present = current.and_then(|current| read(current, "current")).unwrap_or_else(|| UNKNOWN.to_owned());
-    format!("{label}{present}/{wanted}")
+    let show = |amount: &Value, fallback: &str| match amount {
+        Value::Number(share) => format!("{share}%"),
+        other => other.as_str().unwrap_or(fallback).to_owned(),
+    };
+    let present = show(current.map_or(&Value::Null, |current| &current[source]["current"][field]), UNKNOWN);
+    let note = if field == "averageValue" && matches!(source, "object" | "external") { " (avg)" } else { "" };
+    format!("{label}{present}/{}{note}", show(&target[field], "<auto>"))
 }
 
 fn quota(object: &Value, now: Timestamp) -> Vec<Value> {
