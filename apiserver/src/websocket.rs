@@ -12,6 +12,7 @@ use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::Error;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Message, Role, WebSocketConfig};
@@ -81,9 +82,14 @@ async fn send(
     let mut socket = WebSocketStream::from_raw_socket(client, Role::Server, Some(config)).await;
     loop {
         tokio::select! {
-            received = socket.next() => match received.transpose()? {
+            received = socket.next() => match received {
                 // Replies must not pile up for a client that sends pings and does not read.
-                Some(_) => socket.flush().await?,
+                Some(Ok(_)) => socket.flush().await?,
+                Some(Err(error)) => {
+                    let code = if matches!(error, Error::Capacity(_)) { CloseCode::Size } else { CloseCode::Protocol };
+                    socket.close(Some(CloseFrame { code, reason: "".into() })).await.ok();
+                    return Err(error.into());
+                }
                 None => break,
             },
             message = messages.next() => match message {
@@ -109,6 +115,10 @@ mod tests {
                 client.send(message).await.unwrap();
             }
             assert_eq!(client.next().await.unwrap().unwrap(), Message::Pong("hi".into()));
+            let Message::Close(frame) = client.next().await.unwrap().unwrap() else {
+                panic!("no close frame")
+            };
+            assert_eq!(frame.map(|frame| frame.code), (!last.is_close()).then_some(CloseCode::Size));
             assert_eq!(server.await.unwrap().is_ok(), last.is_close());
         }
     }

@@ -182,7 +182,7 @@ impl Authenticator {
         if let Some(token) = websocket_token::of(headers) {
             return self.user_of(&token, address).await;
         }
-        if peer.is_empty() && self.inner.anonymous.admits(path) {
+        if peer.is_empty() && !websocket_token::is_offered(headers) && self.inner.anonymous.admits(path) {
             return Ok(User::anonymous());
         }
         Err(ApiError::unauthorized())

@@ -21,9 +21,14 @@ pub fn of(headers: &HeaderMap) -> Option<String> {
     String::from_utf8(URL_SAFE_NO_PAD.decode(token.trim_end_matches('=')).ok()?).ok()
 }
 
+/// True also for a token that cannot be read. Its sender must not count as anonymous.
+pub(super) fn is_offered(headers: &HeaderMap) -> bool {
+    offered(headers).any(is_token)
+}
+
 /// Before the headers go on to anybody else.
 pub fn forget_token(headers: &mut HeaderMap) {
-    if !offered(headers).any(is_token) {
+    if !is_offered(headers) {
         return;
     }
     let rest = others(headers).collect::<Vec<_>>().join(&b", "[..]);

@@ -104,3 +104,11 @@ async fn a_watch_over_websocket_is_refused_before_the_upgrade_and_echoes_no_toke
     assert_eq!(response.status(), 101);
     assert_eq!(response.headers()["sec-websocket-protocol"], "base64.binary.k8s.io");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_token_that_cannot_be_read_is_refused_and_not_anonymous() {
+    let cluster = Cluster::start().await;
+    let protocols =
+        [("sec-websocket-protocol", "base64url.bearer.authorization.k8s.io.!!, base64.binary.k8s.io")];
+    assert_eq!(ask(&cluster.nobody(), "", &protocols).await.status(), 401);
+}
