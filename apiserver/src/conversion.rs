@@ -81,7 +81,10 @@ pub async fn stored(services: &dyn Reader, kind: &Kind, mut object: Value) -> Re
     }
     let storage = kind.custom.as_ref().and_then(|custom| custom.storage.as_ref());
     let Some(storage) = storage else { return Ok(object) };
-    Ok(Box::pin(converted(services, storage, vec![object])).await?.remove(0))
+    let mut stored = Box::pin(converted(services, storage, vec![object])).await?.remove(0);
+    // Every read adds them, and the response to this write must equal the next read.
+    storage.default(&mut stored);
+    Ok(stored)
 }
 
 /// Values of other versions as objects of `kind`, in the same order.

@@ -33,7 +33,11 @@ pub(crate) fn list_answer(
     listed: Listed,
     gzip: bool,
 ) -> Result<Answer, ApiError> {
-    let metadata = metadata(&listed);
+    let mut metadata = metadata(&listed);
+    // Clients without types, such as Python's, read this key of a custom list without checking for it.
+    if kind.custom.is_some() && wanted.view == View::Object {
+        metadata["continue"] = json!(listed.continue_token);
+    }
     let items = Items { kind: kind.clone(), wanted };
     if let View::Table(include) = wanted.view {
         let values: Vec<Value> = listed.items.iter().map(|object| object.value()).collect();

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use balsa_kinds::kinds::Kind;
-use balsa_kinds::warnings::Warnings;
+use balsa_kinds::warnings::{Warnings, fitting};
 use balsa_schema::error::ApiError;
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
@@ -42,6 +42,11 @@ impl Request {
     /// What the client wants of objects of the kind.
     pub fn wanted(&self, kind: &Kind) -> Result<Wanted, ApiError> {
         Wanted::of(kind, &self.headers, &self.query)
+    }
+
+    pub(crate) fn warn_of(&self, texts: &[String]) {
+        // `add` searches the earlier texts, so their number is bounded first.
+        fitting(texts).iter().for_each(|text| self.warnings.add(text));
     }
 
     pub fn user_agent(&self) -> &str {
@@ -112,9 +117,11 @@ fn names_fit(info: &RequestInfo) -> bool {
 pub async fn serve(api: &Api, kind: Arc<Kind>, request: &Request) -> Result<Answer, ApiError> {
     let target = Target::from_info(kind, &request.info);
     audited::sent(request);
-    let mut answer = dispatch(api, &target, request).await?;
-    let of_kind = kind_warnings(&target, &request.info.verb, &request.audit);
-    request.warnings.take().iter().chain(&of_kind).for_each(|text| writing::warn(&mut answer, text));
+    let answer = dispatch(api, &target, request).await;
+    request.warn_of(&kind_warnings(&target, &request.info.verb, &request.audit));
+    // The warnings of a refusal stay in the request, for the caller that renders the error.
+    let mut answer = answer?;
+    request.warnings.take().iter().for_each(|text| writing::warn(&mut answer, text));
     let is_read = matches!(request.info.verb.as_str(), "get" | "list" | "watch");
     // Clients repeat a request after a 429, and a write has happened by now.
     let after_write =

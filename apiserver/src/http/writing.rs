@@ -2,7 +2,6 @@
 
 use balsa_base::flags::kubernetes::Gate;
 use balsa_kinds::kinds::Kind;
-use balsa_kinds::warnings::fitting;
 use balsa_schema::FieldValidation;
 use balsa_schema::error::{ApiError, FieldError, GroupKind, Status, StatusDetails};
 use balsa_schema::managed_fields::apply_body;
@@ -20,7 +19,7 @@ use crate::operations::{
     apply, binding, create, delete, delete_collection, delete_unreadable, eviction, finalize, list, reviews,
     scale, update,
 };
-use crate::pipeline::body::{Decoded, of_subresource};
+use crate::pipeline::body::of_subresource;
 use crate::pipeline::{Api, Target, Writer};
 use crate::request::{DeleteOptions, Preconditions};
 
@@ -73,14 +72,14 @@ pub async fn create(api: &Api, target: &Target, request: &Request) -> Result<Ans
         "token" => return Box::pin(token(api, target, &writer, request, wanted)).await,
         _ => return Err(ApiError::method_not_allowed()),
     }
-    let Decoded { object, warnings } = decoded(&target.kind, request)?;
+    let object = decoded(&target.kind, request)?;
     if target.kind.prefix().is_none() {
         let (code, value) = Box::pin(reviews::answer(api, target, &writer, object)).await?;
         let code = StatusCode::from_u16(code).unwrap_or(StatusCode::CREATED);
         return render::value_answer(code, wanted, &value);
     }
     let made = create::create(api, target, &writer, object).await?;
-    Ok(warned(render::object_answer(StatusCode::CREATED, &target.kind, wanted, &made)?, &warnings))
+    render::object_answer(StatusCode::CREATED, &target.kind, wanted, &made)
 }
 
 async fn bind(
@@ -133,14 +132,14 @@ pub async fn update(api: &Api, target: &Target, request: &Request) -> Result<Ans
         let value = Box::pin(scale::update(api, target, &writer, &wish)).await?;
         return render::value_answer(StatusCode::OK, wanted, &value);
     }
-    let Decoded { object, warnings } = decoded(&target.kind, request)?;
+    let object = decoded(&target.kind, request)?;
     let (code, object) = if target.subresource == "finalize" {
         (StatusCode::OK, Box::pin(finalize::finalize(api, target, &writer, &object)).await?)
     } else {
         let written = update::update(api, target, &writer, object).await?;
         (if written.created { StatusCode::CREATED } else { StatusCode::OK }, written.object)
     };
-    Ok(warned(render::object_answer(code, &target.kind, wanted, &object)?, &warnings))
+    render::object_answer(code, &target.kind, wanted, &object)
 }
 
 pub async fn patch(api: &Api, target: &Target, request: &Request) -> Result<Answer, ApiError> {
@@ -167,7 +166,8 @@ pub async fn patch(api: &Api, target: &Target, request: &Request) -> Result<Answ
     let (object, warnings) = patch::patch(api, target, &writer, &patch)
         .await
         .map_err(|error| update::as_immutable_uid(target, error))?;
-    Ok(warned(render::object_answer(StatusCode::OK, &target.kind, wanted, &object)?, &warnings))
+    request.warn_of(&warnings);
+    render::object_answer(StatusCode::OK, &target.kind, wanted, &object)
 }
 
 pub(crate) fn force_without_apply() -> ApiError {
@@ -190,16 +190,17 @@ async fn apply_patch(
     let validation = validation(request)?;
     let (object, mut warnings) = apply_body(&request.body, validation)?;
     warnings.extend((target.kind.hooks.warnings)(&object));
+    request.warn_of(&warnings);
     let wish = apply::Apply { object, force: request.query.flag("force") };
     let written = apply::apply(api, target, writer, wish)
         .await
         .map_err(|error| update::as_immutable_uid(target, error))?;
     if target.subresource == "scale" {
         let value = scale::view(target, &written.object.value())?;
-        return Ok(warned(render::value_answer(StatusCode::OK, wanted, &value)?, &warnings));
+        return render::value_answer(StatusCode::OK, wanted, &value);
     }
     let code = if written.created { StatusCode::CREATED } else { StatusCode::OK };
-    Ok(warned(render::object_answer(code, &target.kind, wanted, &written.object)?, &warnings))
+    render::object_answer(code, &target.kind, wanted, &written.object)
 }
 
 pub async fn delete(api: &Api, target: &Target, request: &Request) -> Result<Answer, ApiError> {
@@ -214,6 +215,7 @@ pub async fn delete(api: &Api, target: &Target, request: &Request) -> Result<Ans
         Box::pin(delete_unreadable::delete(api, target, &writer, &options)).await?;
         return render::status(wanted.encoding, &success(target, ""));
     }
+    warn_of_orphans(target, &options, request);
     let deleted = delete::delete(api, target, &writer, &options).await?;
     let is_returned = RETURNED_WHEN_DELETED
         .iter()
@@ -226,6 +228,15 @@ pub async fn delete(api: &Api, target: &Target, request: &Request) -> Result<Ans
     let waits = !deleted.gone && options.orphan_dependents == Some(false);
     let code = if waits { StatusCode::ACCEPTED } else { StatusCode::OK };
     render::object_answer(code, &target.kind, wanted, &deleted.object)
+}
+
+fn warn_of_orphans(target: &Target, options: &DeleteOptions, request: &Request) {
+    if target.kind.is("batch", "jobs") && options.policy().is_none() {
+        request.warnings.add(
+            "child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to remove them \
+             or set propagationPolicy=Orphan to suppress this warning",
+        );
+    }
 }
 
 fn success(target: &Target, uid: &str) -> Status {
@@ -251,6 +262,7 @@ pub async fn delete_collection(api: &Api, target: &Target, request: &Request) ->
             "is not allowed with DELETECOLLECTION, try again after removing the option",
         ));
     }
+    warn_of_orphans(target, &options, request);
     let listed = list::list(api, target, &selection, &page).await?;
     let listed = delete_collection::delete_listed(api, target, &writer, listed, &options).await?;
     lists::list_answer(&target.kind, wanted, listed, accepts_gzip(&request.headers))
@@ -339,14 +351,17 @@ pub fn product_of(user_agent: &str) -> String {
     if name.is_empty() { "unknown".to_owned() } else { name }
 }
 
-fn decoded(kind: &Kind, request: &Request) -> Result<Decoded, ApiError> {
-    crate::pipeline::body::decode(kind, &request.body, content_type(request), validation(request)?)
+fn decoded(kind: &Kind, request: &Request) -> Result<Value, ApiError> {
+    let decoded =
+        crate::pipeline::body::decode(kind, &request.body, content_type(request), validation(request)?)?;
+    request.warn_of(&decoded.warnings);
+    Ok(decoded.object)
 }
 
 /// The body of a subresource that has a kind of its own.
 fn plain(request: &Request, kind: &str) -> Result<Value, ApiError> {
     let decoded = of_subresource(&request.body, content_type(request), kind, validation(request)?)?;
-    decoded.warnings.iter().for_each(|text| request.warnings.add(text));
+    request.warn_of(&decoded.warnings);
     Ok(decoded.object)
 }
 
@@ -369,13 +384,7 @@ fn validation(request: &Request) -> Result<FieldValidation, ApiError> {
     }
 }
 
-/// `Warning: 299 - "…"`, one header per text.
-fn warned(mut answer: Answer, warnings: &[String]) -> Answer {
-    fitting(warnings).iter().for_each(|text| warn(&mut answer, text));
-    answer
-}
-
-/// One `Warning` header more.
+/// Adds the header `Warning: 299 - "…"`.
 pub fn warn(answer: &mut Answer, text: &str) {
     let escaped = text.replace('\\', "\\\\").replace('"', "\\\"");
     if let Ok(value) = HeaderValue::from_str(&format!("299 - \"{escaped}\"")) {
@@ -388,23 +397,4 @@ pub async fn get_scale(api: &Api, target: &Target, request: &Request) -> Result<
     let wanted = request.wanted(&target.kind)?;
     let value: Value = scale::get(api, target).await?;
     render::value_answer(StatusCode::OK, wanted, &value)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::body;
-
-    #[test]
-    fn warnings_fit_into_headers() {
-        let lengths = |warnings: &[String]| {
-            let answer = warned(body::json(StatusCode::OK, ""), warnings);
-            let lengths =
-                answer.headers().get_all(WARNING).iter().map(|value| value.len() - "299 - \"\"".len());
-            lengths.collect::<Vec<_>>()
-        };
-        assert_eq!(lengths(&vec!["x".repeat(300); 13]), vec![300; 13]);
-        assert_eq!(lengths(&vec!["x".repeat(300); 100]), vec![256; 16]);
-        assert_eq!(lengths(&["x".repeat(1_000_000)]), [256]);
-    }
 }

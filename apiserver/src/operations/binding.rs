@@ -43,6 +43,10 @@ fn node_of<'b>(target: &Target, binding: &'b Value) -> Result<&'b str, ApiError>
     let node = binding["target"]["name"].as_str().unwrap_or_default();
     if node.is_empty() {
         errors.push(FieldError::required("target.name", ""));
+    } else {
+        errors.extend(
+            names::dns_subdomain(node).into_iter().map(|why| FieldError::invalid("target.name", node, why)),
+        );
     }
     errors.extend(validate_labels_and_annotations(binding));
     if errors.is_empty() {

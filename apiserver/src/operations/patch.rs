@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use balsa_cel as cel;
 use balsa_kinds::kinds::Kind;
+use balsa_kinds::warnings::fitting;
 use balsa_schema::error::{ApiError, FieldError, GroupKind};
 use balsa_schema::{FieldValidation, patch};
 use serde_json::Value;
@@ -45,8 +46,13 @@ pub async fn patch(
         *warnings.lock() = texts;
         Ok(new)
     };
-    let object = change.run_as("patch", api, modify).await?;
-    Ok((object, warnings.into_inner()))
+    let patched = change.run_as("patch", api, modify).await;
+    let warnings = warnings.into_inner();
+    if patched.is_err() {
+        // A misspelt field is often the cause of the refusal.
+        fitting(&warnings).iter().for_each(|text| writer.warnings.add(text));
+    }
+    Ok((patched?, warnings))
 }
 
 /// A strategic merge needs facts that definitions do not have.

@@ -116,9 +116,11 @@ impl Front {
         if self.api.auditor.is_on() {
             audited::arrived(&mut request, client, &audit_id);
         }
-        let (class, audit) = (OnceLock::new(), Begun::new());
+        let class = OnceLock::new();
+        let audit = Begun::new();
+        let warnings = Warnings::default();
         let access = Access { peer, address: Some(client.ip()), extension: self.extension.clone() };
-        let routed = self.route(request, access, &info, (query, moment), (&class, &audit));
+        let routed = self.route(request, access, &info, (query, moment), (&class, &audit, &warnings));
         let routed = routed.instrument(span.clone()).await;
         if let (Some(audit), Err(error)) = (audit.get(), &routed) {
             audit.answers_status(error.status());
@@ -126,7 +128,15 @@ impl Front {
         span.in_scope(|| log_failure(&routed));
         let mut answer = routed.unwrap_or_else(|error| {
             let accept = accept.as_ref().and_then(|accept| accept.to_str().ok()).unwrap_or_default();
-            render::error(Encoding::of_plain(accept), &error)
+            let mut answer = render::error(Encoding::of_plain(accept), &error);
+            warnings.take().iter().for_each(|text| writing::warn(&mut answer, text));
+            // The authorizer's refusal repeats the path.
+            if answer.status() == StatusCode::FORBIDDEN && class.get().is_none() {
+                answer
+                    .headers_mut()
+                    .insert(http::header::X_CONTENT_TYPE_OPTIONS, http::HeaderValue::from_static("nosniff"));
+            }
+            answer
         });
         if let Some(audit) = audit.into_inner() {
             answer = Box::pin(audited::answered(audit, &info, answer)).await;
@@ -156,7 +166,7 @@ impl Front {
         access: Access,
         info: &RequestInfo,
         (query, mut moment): (Query, Option<&str>),
-        (class, audit): (&OnceLock<Arc<Class>>, &Begun),
+        (class, audit, warnings): (&OnceLock<Arc<Class>>, &Begun, &Warnings),
     ) -> Result<Answer, ApiError> {
         let timeout =
             self.api.timing.timeout_of(if audited::lasts_long(info) { "" } else { query.text("timeout") });
@@ -258,7 +268,7 @@ impl Front {
             body: arrived.into_bytes(),
             headers: parts.headers,
             user,
-            warnings: Warnings::default(),
+            warnings: warnings.clone(),
             place,
             audit: audit.get().cloned().unwrap_or_default(),
             shutdown: self.shutdown.clone(),

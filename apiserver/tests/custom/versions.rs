@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 
 use super::{WIDGETS, definition, establish, widget};
 use crate::grpc::{kept_open, next};
-use crate::harness::Cluster;
 use crate::harness::webhook::Webhook;
-use crate::{DEFINITIONS, each, names};
+use crate::harness::{Cluster, until};
+use crate::{DEFINITIONS, JSON_PATCH, each, names};
 
 const BETA: &str = "/apis/example.com/v1beta1/namespaces/default/widgets";
 
@@ -15,6 +15,43 @@ fn beta(name: &str, spec: Value) -> Value {
     let mut widget = widget(name, spec);
     widget["apiVersion"] = json!("example.com/v1beta1");
     widget
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_returns_the_defaults_of_the_stored_version_as_a_read_does() {
+    let cluster = Cluster::start().await;
+    let admin = cluster.admin();
+    let mut definition = definition();
+    definition["spec"]["versions"][1]["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"]["color"] =
+        json!({ "type": "string" });
+    establish(&admin, &definition).await;
+    let made = admin.post(BETA, &beta("one", json!({ "size": 1 }))).await.ok();
+    assert_eq!(made["spec"]["color"], "red");
+    assert_eq!(made, admin.get(&format!("{BETA}/one")).await.ok());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn openapi_has_every_version_and_the_index_follows_a_changed_schema() {
+    let cluster = Cluster::start().await;
+    let admin = cluster.admin();
+    establish(&admin, &definition()).await;
+    let v2 = admin.get("/openapi/v2").await.ok();
+    for version in ["v1", "v1beta1"] {
+        assert!(v2["definitions"][format!("com.example.{version}.Widget")].is_object());
+        assert!(v2["paths"][format!("/apis/example.com/{version}/widgets")].is_object());
+    }
+    assert!(v2["definitions"]["io.k8s.api.core.v1.Pod"].is_object());
+    let url = async || {
+        let index = admin.get("/openapi/v3").await.ok();
+        index["paths"]["apis/example.com/v1"]["serverRelativeURL"].as_str().expect("in the index").to_owned()
+    };
+    let before = url().await;
+    assert!(admin.get(&before).await.header("cache-control").contains("immutable"));
+    let change = json!([{ "op": "add", "path": "/spec/versions/0/schema/openAPIV3Schema/description", "value": "Changed." }]);
+    admin.patch(&format!("{DEFINITIONS}/widgets.example.com"), JSON_PATCH, &change).await.ok();
+    let after = until("the index changes", async || Some(url().await).filter(|now| *now != before)).await;
+    assert_eq!(admin.get(&before).await.header("location"), after);
+    assert!(admin.get(&after).await.text().contains("Changed."));
 }
 
 #[tokio::test(flavor = "multi_thread")]

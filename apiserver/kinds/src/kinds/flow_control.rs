@@ -229,10 +229,10 @@ fn validate_level(level: &Value) -> Errors {
         errors.push(FieldError::invalid("spec.type", kind, detail));
     }
     let has = |field: &str| spec.get(field).is_some_and(|value| !value.is_null());
+    if kind != "Limited" && has("limited") {
+        errors.push(FieldError::forbidden("spec.limited", "must be nil if the type is not Limited"));
+    }
     match kind {
-        "Exempt" if has("limited") => {
-            errors.push(FieldError::forbidden("spec.limited", "must be nil if the type is not Limited"));
-        }
         "Exempt" => {}
         "Limited" => {
             if has("exempt") {
@@ -277,12 +277,12 @@ fn validate_shares(place: &Value, at: &str, errors: &mut Errors) {
 fn validate_response(response: &Value, errors: &mut Errors) {
     let at = "spec.limited.limitResponse";
     let queuing = response.get("queuing").filter(|queuing| !queuing.is_null());
+    if response["type"] != "Queue" && queuing.is_some() {
+        let detail = "must be nil if limited.limitResponse.type is not Limited";
+        errors.push(FieldError::forbidden(join(at, "queuing"), detail));
+    }
     match (text(response, "/type"), queuing) {
-        ("Reject", Some(_)) => {
-            let detail = "must be nil if limited.limitResponse.type is not Limited";
-            errors.push(FieldError::forbidden(join(at, "queuing"), detail));
-        }
-        ("Reject", None) => {}
+        ("Reject", _) => {}
         ("", _) => errors.push(FieldError::required(join(at, "type"), "")),
         ("Queue", Some(queuing)) => validate_queuing(queuing, &join(at, "queuing"), errors),
         ("Queue", None) => {

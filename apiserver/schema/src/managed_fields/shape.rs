@@ -90,7 +90,10 @@ fn default_of(element: Typed<'_>, name: &str) -> Option<Value> {
         return serde_json::from_str(json).ok();
     }
     match field.ty {
-        Type::Scalar(Scalar::String) if field.required => Some(Value::String(String::new())),
+        // The type of a condition has this default even where it is optional.
+        Type::Scalar(Scalar::String) if field.required || name == "type" => {
+            Some(Value::String(String::new()))
+        }
         Type::Scalar(Scalar::Int32 | Scalar::Int64) if field.required => Some(Value::Number(0.into())),
         _ => None,
     }
