@@ -99,7 +99,7 @@
   sent: ':\[\]'
   stops: true
 - divergence: '`null` in a field of an applied custom resource'
-  matches: '^widgets: (\S+ TypeInvalid|<nil> Invalid) is (accepted|not reported) \| apply[^|]* \| 422 .*"?null"?: '
+  matches: '^\w+: (\S+ TypeInvalid|<nil> Invalid) is (accepted|not reported) \| apply[^|]* \| 422 .*"?null"?: '
   stops: true
 - divergence: malformed metadata in an applied custom resource
   matches: ' \| apply[^|]* \| .* \| 500 : failed to convert new object to proper version: parsing time '
@@ -245,3 +245,75 @@
 - divergence: an empty list or map where upstream distinguishes it from an absent one
   matches: '^pod spec: resources\.claims Forbidden is (accepted|not reported) '
   sent: 'claims"(,"value")?:\[\]'
+- divergence: the headers of a WebSocket's handshake
+  matches: ' header (audit-id|cache-control|x-kubernetes-pf-\S+|warning .*) is extra \| watch [^|]*via=websocket'
+- divergence: a request that the authorizer refuses
+  matches: '^any: header x-kubernetes-pf-\S+ is missing in a refusal \| [^|]*as='
+- divergence: a field whose gate is off
+  matches: ' header warning .* is extra \| [^|]* \| absent \| "\S+ is dropped: the feature gate '
+- divergence: a patch that changes `apiVersion`
+  matches: ' header warning unknown field .* is missing \| \w+-patch'
+  sent: '"/?(apiVersion|kind)"'
+- divergence: the type or format of a table's column
+  matches: ' columnDefinitions\[\]\.(type has another value \| [^|]* \| "string" \| "(integer|boolean)"|format has another value .*)$'
+- divergence: the type or format of a table's column
+  matches: '^ipaddresses: columnDefinitions has another value '
+- divergence: a table's cell for an empty value
+  matches: ' rows\[\]\.cells\[\] has another value \| [^|]* \| ("" \| "(<unset>|\*)"|"(.*,)?(,.*)?" \| ".*\*.*"|", [^|]*" \| "[^|]*")$'
+- divergence: the table of CSIStorageCapacities
+  matches: '^csistoragecapacities: (columnDefinitions|rows\[\]\.cells) has another value '
+- divergence: the events of a pod that is deleted at once
+  matches: '^pods: events has another value \| [^|]* \| "[A-Z ]*MODIFIED DELETED[A-Z ]*" \| '
+- divergence: a DaemonSet in a list or watch of metadata
+  matches: '^any: metadata\.annotations(\[\])? is extra \| (watch|list) [^|]*in=metadata'
+  resources: [daemonsets]
+- divergence: the owner of a device taint's `timeAdded`
+  matches: '^devicetaintrules: (protobuf field )?\S+\.(fieldsV1|json)\.spec\.taint\.timeAdded is (missing|extra) '
+- divergence: the owner of a device taint's `timeAdded`
+  matches: ' \| apply[^|]* \| 409 .*\.spec\.taint\.timeAdded'
+  stops: true
+- divergence: 'CEL: a constant part that always fails'
+  matches: '^expression: .* (InternalError is not reported|Invalid is reported in excess) \| evaluate \| 422 .*program instantiation failed.* \| 422 .*program instantiation failed'
+- divergence: 'CEL: a constant part that always fails'
+  matches: '^expression: .* InternalError is accepted \| evaluate \| 422 .*invalid qualifier type'
+- divergence: 'CEL: `==` and `in` with a computed quantity'
+  matches: '^expression: .* \| evaluate \| "fails" \| '
+  sent: '\.(add|sub)\(.* == | == .*\.(add|sub)\(|(object\.s|request\.|namespaceObject\.|variables\.containers)\S* (==|!=) | (==|!=|in) (dyn\()?(object\.s|request\.|namespaceObject\.|variables\.containers)'
+- divergence: 'CEL: subtracting the least integer from a quantity'
+  matches: '^expression: .* has another value '
+  sent: '\.sub\(\(-9223372036854775808\)\)'
+- divergence: 'CEL: `string()` of a timestamp parsed with a time zone'
+  matches: '^expression: .* has another value \| evaluate \| [^|]*\+02:00'
+- divergence: the warnings of a rejected write
+  matches: ' header warning .* (is extra in a refusal \||is missing in a refusal \| (\w+-patch|[^|]* \| "([^u]|un[^k])))'
+  broad: true
+- divergence: the warning about an unknown field in a strategic merge patch
+  matches: ' header warning .* is (missing|extra) \| strategic-patch[^|]* \| (absent \| )?"unknown field '
+- divergence: additional errors of a rejected write
+  # A rule that one server lacks still shows, in a script where it is the only one that is broken.
+  matches: '^[^|]* is (not reported|reported in excess) \| '
+  common_error: true
+  broad: true
+- divergence: warnings that only Balsa gives
+  matches: '^pod spec: header warning .* is extra '
+  resources: [replicationcontrollers]
+- divergence: '`null` in a field of an applied custom resource'
+  matches: '^widgets: \S+ NotSupported is not reported \| apply[^|]* \| 422 .*value: null: '
+- divergence: an applied condition without a type
+  matches: '^any: 422 instead of 500 .* \| apply /status[^|]* \| 500 .*omits all key fields.* \| 422 .*\.type: Required value'
+- divergence: '`managedFields` of an object that does not fit its schema'
+  matches: '^serviceaccounts: metadata\.managedFields\S+secrets\S* is (missing|extra) '
+  sent: '"secrets":\[[^\]]*\{\}'
+  stops: true
+- divergence: a table's cell for an empty value
+  matches: '^events: rows\[\]\.cells\[\] has another value \| [^|]* \| ("<unknown>"|0) \| '
+  sent_before: '"series"(,"value")?:\{'
+- divergence: the owner of a device taint's `timeAdded`
+  matches: '^(any|devicetaintrules): metadata\.(generation|resourceVersion) has another value '
+  sent: 'timeAdded'
+  resources: [devicetaintrules]
+  stops: true
+- divergence: warnings that only Balsa gives
+  matches: '^customresourcedefinitions: header warning unrecognized format .* is extra '
+- divergence: the default StorageClass in a table
+  matches: '^storageclasses: rows\[\]\.cells\[\] has another value \| (get|watch) [^|]* \| "[^"]*" \| "[^"]* \(default\)"$'

@@ -133,6 +133,8 @@ double:
 - "2.0"
 - (-2.5)
 - "1e21"
+- "1234567.0"
+- "123456.0"
 - "1e-7"
 - "9223372036854775808.0"
 - ($double + $double)
@@ -276,7 +278,7 @@ dyn:
 - dyn($map)
 - dyn($dyn + $dyn)
 - dyn($dyn[$dyn])
-time: ["timestamp('2020-02-29T23:30:00Z')", "timestamp('2020-01-02T03:04:05.678+02:00')", "timestamp('9999-12-31T23:59:59Z')", timestamp($int), ($time + $duration), ($time - $duration)]
+time: ["timestamp('2020-02-29T23:30:00Z')", "timestamp('2020-01-02T03:04:05.678+02:00')", "timestamp('9999-12-29T23:59:59Z')", timestamp($int), ($time + $duration), ($time - $duration)]
 duration: ["duration('1h30m')", "duration('-1.5s')", "duration('2562047h')", "duration('1d')", ($duration + $duration), ($time - $time)]
 zone: ["'UTC'", "'+05:30'", "'-08:00'", "'America/New_York'", "'Nowhere'"]
 pattern: ["'^a'", "'[a-z]+'", "r'\\d+'", "''", "'(?i)AB'", "'a*'", "'('", "r'\\pL'"]

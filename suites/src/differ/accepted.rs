@@ -37,6 +37,12 @@ pub(super) struct Entry {
     /// The servers now hold different objects, so the rest of the script is not compared.
     #[serde(default)]
     pub stops: bool,
+    /// Both servers must also report one error alike.
+    #[serde(default)]
+    common_error: bool,
+    /// The entry covers a whole class of differences, so it does not excuse one in a recorded script.
+    #[serde(default)]
+    broad: bool,
 }
 
 impl Accepted {
@@ -53,25 +59,31 @@ impl Accepted {
         entries.collect::<Result<_>>().map(Self)
     }
 
+    pub fn without_broad_entries(mut self) -> Self {
+        self.0.retain(|(entry, _)| !entry.broad);
+        self
+    }
+
     /// The entry that explains the difference.
     pub fn entry(&self, script: &Script, difference: &Difference) -> Option<&Entry> {
         let (resource, step) = (script.resource(), &script.steps[difference.step]);
         let was_sent = |pattern: &Regex| {
             script.steps[..difference.step].iter().any(|step| pattern.is_match(&step.body.to_string()))
         };
-        let text = format!(
-            "{} | {} | {} | {}",
-            difference.cause,
-            step.head(),
-            difference.upstream,
-            difference.balsa
-        );
+        // An object differs in protobuf in the same ways, however it is read.
+        let head = if difference.cause.contains(" protobuf field ") {
+            "get-protobuf".to_owned()
+        } else {
+            step.head()
+        };
+        let text = format!("{} | {head} | {} | {}", difference.cause, difference.upstream, difference.balsa);
         let applies =
             |entry: &Entry| entry.resources.is_empty() || entry.resources.iter().any(|name| name == resource);
         self.0
             .iter()
             .find(|(entry, patterns)| {
                 applies(entry)
+                    && (difference.has_common_error || !entry.common_error)
                     && patterns.matches.is_match(&text)
                     && patterns.sent.is_match(&step.body.to_string())
                     && patterns.sent_before.as_ref().is_none_or(was_sent)

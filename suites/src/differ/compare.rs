@@ -29,6 +29,8 @@ pub(super) struct Difference {
     pub cause: String,
     pub upstream: String,
     pub balsa: String,
+    /// Both servers have refused the request, and report at least one error alike.
+    pub has_common_error: bool,
 }
 
 /// A difference within one pair of answers.
@@ -61,6 +63,10 @@ pub(super) fn compare(
         // A write that only one server has stored is an event on only one.
         has_revision_differed |= findings.iter().any(|finding| finding.field == "metadata.resourceVersion");
         findings.retain(|finding| !(has_revision_differed && finding.field == "events"));
+        // Other events leave another last object for the same cause.
+        if let Some(at) = findings.iter().position(|finding| finding.field == "events") {
+            findings = vec![findings.swap_remove(at)];
+        }
         let is_same_outcome = findings.is_empty() || upstream.is_success() && upstream.code == balsa.code;
         let has_body_finding = !findings.is_empty();
         if is_same_outcome {
@@ -78,6 +84,7 @@ pub(super) fn compare(
                 cause,
                 upstream: one_line(&finding.upstream),
                 balsa: one_line(&finding.balsa),
+                has_common_error: !errors(upstream).is_disjoint(&errors(balsa)),
             };
             match accepted.entry(script, &difference) {
                 Some(entry) => {
@@ -161,6 +168,9 @@ fn headers(upstream: &Answer, balsa: &Answer) -> Vec<Finding> {
             values(&format!("header {name}"), theirs.get(name), ours.get(name), &mut findings);
         }
     }
+    if !upstream.is_success() {
+        findings.iter_mut().for_each(|finding| finding.problem.push_str(" in a refusal"));
+    }
     findings
 }
 
@@ -200,11 +210,12 @@ fn member(parent: &str, key: &str) -> String {
     }
 }
 
+fn errors(answer: &Answer) -> BTreeSet<String> {
+    entries(&answer.body, "/causes").map(|(error, _)| error.clone()).collect()
+}
+
 /// At least one answer is a failure. Messages are quoted but not compared.
 fn failures(upstream: &Answer, balsa: &Answer) -> Vec<Finding> {
-    let errors = |answer: &Answer| -> BTreeSet<String> {
-        entries(&answer.body, "/causes").map(|(error, _)| error.clone()).collect()
-    };
     let (theirs, ours) = (errors(upstream), errors(balsa));
     let (missing, extra) = if upstream.code == balsa.code && upstream.body["reason"] == balsa.body["reason"] {
         ("is not reported", "is reported in excess")
@@ -267,7 +278,9 @@ fn cause(resource: &str, finding: &Finding, is_protobuf: bool) -> String {
             format!("pod spec: header warning {rest} {problem}")
         }
         _ if matches!(&*field, "patch" | "dryRun" | "propagationPolicy") => format!("any: {field} {problem}"),
-        _ if is_protobuf => format!("{resource}: protobuf field {field} {problem}"),
+        _ if is_protobuf && field.starts_with(|first: char| first.is_ascii_digit()) => {
+            format!("{resource}: protobuf field {field} {problem}")
+        }
         Some(rest) if !field.starts_with("metadata") => format!("pod spec: {rest} {problem}"),
         _ if field.starts_with("metadata") && !field.contains("fieldsV1") && !is_own_revision => {
             format!("any: {field} {problem}")

@@ -76,7 +76,10 @@ impl Manifests {
 
 async fn play_all(documents: &[Document], pair: &mut Pair, report: &mut Report) -> Result<()> {
     let mut unserved = BTreeMap::<&str, usize>::new();
-    for document in documents {
+    for (document, number) in documents.iter().zip(1..) {
+        if number % 100 == 0 {
+            eprintln!("{number} of {} documents, {} causes", documents.len(), report.causes().len());
+        }
         match collection(pair, &document.object).await? {
             Some(collection) => {
                 let mut script = document.script(collection);

@@ -71,7 +71,7 @@ impl Mask {
         if body["kind"] == "Table" {
             return self.table(body);
         }
-        if !text(&body, "/kind").ends_with("List") || !body["items"].is_array() {
+        if !text(&body, "/kind").ends_with("List") || body.get("items").is_none() {
             return self.object(body);
         }
         let mut item = body["items"].get(0).cloned().map_or_else(|| json!({}), |item| self.object(item));
@@ -204,15 +204,17 @@ impl Mask {
     }
 }
 
-/// Warnings are listed under their subject, which is the text before the first colon.
+/// Warnings are listed under their subject: up to four words, before any punctuation or escaped character.
 fn headers(all: &HeaderMap) -> Value {
+    static SUBJECT: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"^[^ :;,\\]*( [^ :;,\\]+){0,3}").expect("a valid pattern"));
     let mut masked = Map::new();
     for (name, value) in all.iter().filter(|(name, _)| !FRAMING_HEADERS.contains(&name.as_str())) {
         let value = String::from_utf8_lossy(value.as_bytes());
         match value.strip_prefix("299 - \"").filter(|_| name == "warning") {
             Some(warning) => {
-                let subject =
-                    warning.split_once(": ").map_or(warning.trim_end_matches('"'), |(subject, _)| subject);
+                let warning = warning.replace("\\\"", "'").replace('"', "");
+                let subject = SUBJECT.find(&warning).map_or("", |found| found.as_str()).to_owned();
                 masked.insert(format!("warning {subject}"), warning.into())
             }
             None if RANDOM_HEADERS.contains(&name.as_str()) => {

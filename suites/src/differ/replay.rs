@@ -13,7 +13,7 @@ use super::{data, report, session};
 /// A description of each difference that is not accepted.
 pub async fn replay_recorded(balsa: &Path) -> Result<Vec<String>> {
     let folder = Path::new(data::FOLDER);
-    let accepted = Accepted::read(folder)?;
+    let accepted = Accepted::read(folder)?.without_broad_entries();
     let listed = std::fs::read_dir(folder.join("scripts"))?.map(|entry| entry.map(|entry| entry.path()));
     let mut paths = listed.collect::<Result<Vec<_>, _>>()?;
     paths.sort();

@@ -40,6 +40,10 @@ impl Report {
         }
         for difference in comparison.differences {
             let example = || Script { steps: script.steps[..=difference.step].to_vec(), ..script.clone() };
+            if !self.causes.contains_key(&difference.cause) {
+                // A long run shows its first findings before it ends.
+                eprintln!("new cause: {}", describe(script, &difference));
+            }
             let cause = self.causes.entry(difference.cause.clone()).or_insert_with(|| Cause {
                 count: 0,
                 resources: BTreeSet::new(),
@@ -84,7 +88,7 @@ impl Cause {
 }
 
 pub(super) fn describe(script: &Script, difference: &Difference) -> String {
-    let Difference { step, cause, upstream, balsa } = difference;
+    let Difference { step, cause, upstream, balsa, .. } = difference;
     let (upstream, balsa) = (quote(upstream), quote(balsa));
     let request = &script.steps[*step];
     let request =
