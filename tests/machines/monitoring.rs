@@ -74,6 +74,12 @@ fn prometheus_runs_the_example() -> Result<()> {
         };
         panels()?.iter().try_for_each(|expression| has_data(expression))?;
         metrics_of_rules()?.iter().try_for_each(|name| has_data(name))?;
+        // What the mixin's error budget selects: its spelling of a bound, and no write that is a long poll.
+        has_data(r#"apiserver_request_sli_duration_seconds_bucket{verb="POST", le="1"}"#)?;
+        assert_eq!(
+            query(&w1, r#"apiserver_request_total{verb="POST", resource="", code="200"}"#)?,
+            [Value::Null; 0]
+        );
 
         w1.stop()?;
         has_data(r#"ALERTS{alertname="TargetDown", alertstate="firing", node="w1"}"#)?;

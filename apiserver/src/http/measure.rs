@@ -133,7 +133,10 @@ fn code_of(answer: &Answer) -> StatusCode {
 /// `/metrics` and `/metrics/slis`.
 pub async fn page(api: &Api, path: &str, headers: &HeaderMap) -> Answer {
     let accepted = headers.get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let form = if accepted.contains("application/openmetrics-text") { Form::OpenMetrics } else { Form::Text };
+    // As upstream, plain text comes first: OpenMetrics writes `le="1.0"`, and rules for Prometheus 2 select `le="1"`.
+    let needs_open_metrics =
+        accepted.contains("application/openmetrics-text") && !accepted.contains("text/plain");
+    let form = if needs_open_metrics { Form::OpenMetrics } else { Form::Text };
     if path == "/metrics/slis" {
         return body::respond(StatusCode::OK, form.content_type(), api.metrics.slis_page(form));
     }

@@ -91,6 +91,8 @@ fn verb(info: &RequestInfo, scope: &str, applies: bool) -> &'static str {
         "watch" => "WATCH",
         "get" | "list" | "head" if matches!(scope, "resource" | "") => "GET",
         "get" | "list" => "LIST",
+        // Alerts take every POST for a write that should end within a second, but Balsa's own routes poll and wait.
+        "post" if info.path.starts_with("/balsa/") => "other",
         "create" | "post" => "POST",
         "update" | "put" => "PUT",
         "patch" if applies => "APPLY",
@@ -232,7 +234,9 @@ impl Requests {
         if let (Some(sizes), Some(bytes)) = (&series.response_bytes, outcome.response_bytes) {
             sizes.observe(bytes as f64);
         }
-        if matches!(outcome.code, StatusCode::TOO_MANY_REQUESTS | StatusCode::GATEWAY_TIMEOUT) {
+        // A disruption budget refuses an eviction with 429 too.
+        let is_throttled = outcome.code == StatusCode::TOO_MANY_REQUESTS && subject.subresource != "eviction";
+        if is_throttled || outcome.code == StatusCode::GATEWAY_TIMEOUT {
             let labels = TerminationLabels { subject: series.labels.real(), code: outcome.code.as_u16() };
             self.terminated.get_or_create(&labels).inc();
         }
