@@ -42,15 +42,18 @@ pub fn parse(body: &[u8], format: Format) -> Result<Node, String> {
 
 /// Repeated keys reach the result, which reports them; the last one wins, as in the stock server.
 pub fn read_yaml<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
-    let describe = |error| format!("yaml: {error}");
+    let describe = |error| match error {
+        serde_saphyr::Error::MultipleDocuments { .. } => {
+            "yaml: there are several documents: send one object".to_owned()
+        }
+        other => format!("yaml: {other}"),
+    };
     let Ok(text) = std::str::from_utf8(body) else { return read_once(body).map_err(describe) };
     let mut text = yaml_dialect::with_stripped_end(text).map_or(Cow::Borrowed(text), Cow::Owned);
     for _ in 0..limits::YAML_REPAIRS {
         match read_once(text.as_bytes()) {
             Ok(value) => return Ok(value),
-            Err(error) => {
-                text = yaml_dialect::with_missing_spaces(&text, &error).ok_or_else(|| describe(error))?.into()
-            }
+            Err(error) => text = yaml_dialect::repaired(&text, &error).ok_or_else(|| describe(error))?.into(),
         }
     }
     read_once(text.as_bytes()).map_err(describe)
@@ -63,6 +66,8 @@ fn read_once<T: DeserializeOwned>(body: &[u8]) -> Result<T, serde_saphyr::Error>
         with_snippet: false,
         // Otherwise more than 32 comment lines after a key are refused.
         emit_comments: false,
+        // What aliases expand to is bounded by itself.
+        budget: serde_saphyr::budget! { enforce_alias_anchor_ratio: false },
     };
     serde_saphyr::from_slice_with_options(body, options)
 }

@@ -26,5 +26,5 @@ pub const PATCH_MOVED_VALUES: usize = 10_000_000;
 /// one core.
 pub const PATCH_SHIFTED_ELEMENTS: usize = 100_000_000;
 
-/// Places in a YAML body at which missing spaces are inserted. Each one parses the body again.
+/// Places in a YAML body that are rewritten for our parser. Each one parses the body again.
 pub(crate) const YAML_REPAIRS: usize = 16;

@@ -5,19 +5,40 @@ use serde_saphyr::Error;
 /// Indents a quoted text beyond any mapping that people write.
 const CONTINUATION_INDENT: usize = 64;
 
-/// Inserts the spaces that the parser misses and upstream's does not: before a comment that follows a closing quote, and
-/// before a further line of a quoted text. None for any other error.
-pub(super) fn with_missing_spaces(text: &str, error: &Error) -> Option<String> {
-    let message = error.to_string();
-    let spaces = if message.contains("comments must be separated") {
-        1
-    } else if message.contains("indentation in multiline quoted scalar") {
-        CONTINUATION_INDENT
-    } else {
-        return None;
-    };
+/// Rewrites the place of an error that upstream's parser does not have. None for any other error.
+pub(super) fn repaired(text: &str, error: &Error) -> Option<String> {
+    if matches!(error, Error::MultipleDocuments { .. }) {
+        return without_empty_documents(text);
+    }
     let (at, _) = text.char_indices().nth(error.location()?.span().offset().try_into().ok()?)?;
-    Some([&text[..at], &" ".repeat(spaces), &text[at..]].concat())
+    let (before, after) = text.split_at(at);
+    let message = error.to_string();
+    if message.contains("comments must be separated") {
+        Some(format!("{before} {after}"))
+    } else if message.contains("indentation in multiline quoted scalar") {
+        Some(format!("{before}{}{after}", " ".repeat(CONTINUATION_INDENT)))
+    } else if message.contains("cannot start with '-'") {
+        Some(format!("{before}'-'{}", after.strip_prefix('-')?))
+    } else if matches!(error, Error::NonFiniteFloat { .. })
+        && after.starts_with(|first: char| first.is_ascii_digit())
+    {
+        // A commit such as 12345e678 is a string if it is too large for a number.
+        let end = after
+            .find(|next: char| !next.is_ascii_alphanumeric() && !".+-_".contains(next))
+            .unwrap_or(after.len());
+        Some(format!("{before}'{}'{}", &after[..end], &after[end..]))
+    } else {
+        None
+    }
+}
+
+/// Templates often end with a separator and comments.
+fn without_empty_documents(text: &str) -> Option<String> {
+    let is_empty = |line: &&str| matches!(line.split('#').next().unwrap_or_default().trim(), "" | "---");
+    let lines: Vec<_> = text.split_inclusive('\n').collect();
+    let tail = lines.len() - lines.iter().copied().rev().take_while(is_empty).count();
+    let separator = tail + lines[tail..].iter().position(|line| line.starts_with("---"))?;
+    Some(lines[..separator].concat())
 }
 
 /// Makes a block text strip its line break if the body ends in it without one. Our parser would add one.
@@ -80,9 +101,17 @@ mod tests {
             ("a:\n- |\n  b", json!({ "a": ["b"] })),
             ("a: |\n  b\n# c", json!({ "a": "b\n" })),
             ("ü: \"b\"#c\nd: 'e'#f", json!({ "ü": "b", "d": "e" })),
+            ("a: [cat, -]\nb: 12345e678\n", json!({ "a": ["cat", "-"], "b": "12345e678" })),
+            ("a: b\n---\n# Source: c\n---\n", json!({ "a": "b" })),
             ("a:\n  b: \"c\nd\ne\"", json!({ "a": { "b": "c d e" } })),
         ] {
             assert_eq!(read_yaml::<Value>(text.as_bytes()), Ok(expected), "{text}");
         }
+        let aliases = format!("a: &x 1\nb: [{}]", ["*x"; 300].join(", "));
+        assert_eq!(read_yaml::<Value>(aliases.as_bytes()).unwrap()["b"][299], 1);
+        assert_eq!(
+            read_yaml::<Value>(b"a: b\n---\nc: d\n").unwrap_err(),
+            "yaml: there are several documents: send one object"
+        );
     }
 }
