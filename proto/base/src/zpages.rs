@@ -8,9 +8,6 @@ use jiff::Timestamp;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
-use crate::flags::gates;
-use crate::flags::kubernetes::Gate;
-
 const RELEASE: &str = "1.37";
 const NOTICE: &str = "Warning: This endpoint is not meant to be machine parseable, has no formatting compatibility guarantees and is for debugging purposes only.";
 const OBJECT_VERSIONS: [&str; 2] = ["v1beta1", "v1alpha1"];
@@ -45,11 +42,10 @@ pub fn page(
     paths: &[&str],
     headers: &HeaderMap,
 ) -> Option<(&'static str, String)> {
-    let pages = [("statusz", "Statusz", Gate::ComponentStatusz), ("flagz", "Flagz", Gate::ComponentFlagz)];
-    let (page, kind, gate) = pages.into_iter().find(|it| path.trim_matches('/') == it.0)?;
+    let (page, kind) =
+        [("statusz", "Statusz"), ("flagz", "Flagz")].into_iter().find(|it| path.trim_matches('/') == it.0)?;
     let Start { time, flags } = STARTS.lock().get(component)?.clone();
-    let gates = flags.get("feature-gates").map(|text| text.replace("kube:", "")).unwrap_or_default();
-    if gates::value(&gates, gate.name()) == Some(false) {
+    if flags.get("feature-gates").is_some_and(|gates| turns_off(gates, &format!("Component{kind}"))) {
         return None;
     }
     let name = upstream_name(component);
@@ -65,6 +61,15 @@ pub fn page(
     object["apiVersion"] = json!(format!("config.k8s.io/{version}"));
     object["metadata"] = json!({ "name": name });
     Some(("application/json", object.to_string()))
+}
+
+/// `gates` is the flag as it was written, which its parser has accepted.
+fn turns_off(gates: &str, gate: &str) -> bool {
+    let mut pairs =
+        gates.rsplit(',').filter_map(|pair| pair.trim().trim_start_matches("kube:").split_once('='));
+    pairs
+        .find(|(name, _)| name.trim() == gate)
+        .is_some_and(|(_, value)| value.trim().starts_with(['f', 'F', '0']))
 }
 
 fn status(time: Timestamp, paths: &[&str]) -> (Value, String) {
