@@ -28,6 +28,9 @@ pub(super) const HOOKS: Hooks = Hooks {
         judge(new, |new| {
             new.at("status.currentReplicas").not_negative();
             new.at("status.desiredReplicas").not_negative();
+            new.at("status.conditions")
+                .items()
+                .for_each(|condition| condition.at("observedGeneration").not_negative());
         })
     },
     ..Hooks::NONE

@@ -1,5 +1,6 @@
 //! Lists of `metav1.Condition`, the form of conditions that newer kinds share.
 
+use std::collections::HashSet;
 use std::sync::LazyLock;
 
 use balsa_machinery::names;
@@ -14,8 +15,11 @@ const REASON_BYTES: usize = 1024;
 const MESSAGE_BYTES: usize = 32 * 1024;
 
 pub(super) fn validate(conditions: Cursor) {
-    conditions.unique("type");
+    let mut types = HashSet::new();
     for condition in conditions.items() {
+        if !types.insert(condition.text_of("type")) {
+            condition.duplicate(condition.text_of("type"));
+        }
         condition.at("type").required_name(names::qualified);
         if condition.at("status").required() {
             condition.at("status").one_of(&["False", "True", "Unknown"]);

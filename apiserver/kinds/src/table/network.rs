@@ -1,5 +1,7 @@
 //! Services, endpoints, ingresses, network policies, addresses.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 use serde_json::Value;
 
@@ -130,7 +132,7 @@ fn balancer(object: &Value) -> String {
             (ip, _) => Some(ip),
         }
     });
-    found.collect::<Vec<_>>().join(",")
+    Vec::from_iter(found.collect::<BTreeSet<_>>()).join(",")
 }
 
 fn ports(service: &Value) -> String {

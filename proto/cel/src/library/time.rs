@@ -136,5 +136,5 @@ pub fn parse_duration(text: &str) -> Result<i64, EvalError> {
 
 /// Seconds, as `string(duration)` shows them: `90s`, `1.5s`.
 pub fn show_duration(nanos: i64) -> String {
-    format!("{}s", nanos as f64 / SECOND as f64)
+    format!("{}s", (nanos / SECOND) as f64 + (nanos % SECOND) as f64 / SECOND as f64)
 }

@@ -23,6 +23,11 @@ pub(in crate::kinds) const HOOKS: Hooks = Hooks {
 fn validate(bundle: Cursor) {
     let (name, signer) = (bundle.at("metadata.name"), bundle.at("spec.signerName"));
     name_complaints(name.text(), signer.text()).into_iter().for_each(|why| name.invalid(why));
+    if let Some(prefix) = bundle.get("metadata.generateName") {
+        // A letter stands for the generated end.
+        let generated = format!("{}a", prefix.text());
+        name_complaints(&generated, signer.text()).into_iter().for_each(|why| prefix.invalid(why));
+    }
     if !signer.is_empty() {
         signer_name(signer);
     }

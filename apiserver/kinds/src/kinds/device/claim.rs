@@ -118,8 +118,15 @@ fn constraint(constraint: Cursor, requests: Cursor) {
     }
     for attribute in attributes.into_iter().flatten() {
         naming::attribute(attribute, attribute.text());
-        if !attribute.text().contains('/') {
-            attribute.invalid("a fully qualified name must be a domain and a name separated by a slash");
+        match attribute.text().split_once('/') {
+            None => {
+                attribute.invalid("a fully qualified name must be a domain and a name separated by a slash")
+            }
+            // Unlike the name of a driver, this domain must be in lower case.
+            Some((domain, _)) if domain.contains(char::is_uppercase) => {
+                attribute.name_as(domain, names::dns_subdomain)
+            }
+            Some(_) => {}
         }
     }
 }
