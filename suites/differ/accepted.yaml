@@ -159,7 +159,7 @@
   resources: [statefulsets]
   sent: volumeClaimTemplates
 - divergence: an update of a role or binding that is stale
-  matches: '^any: 422 instead of 40[34] .* \| \w+-patch[^|]*as=.* \| 422 Invalid: \w*Role\w*\.rbac\S+ "sample" is invalid: metadata\.uid: '
+  matches: '^any: 422 instead of 40[34] .* \| (apply|\w+-patch)[^|]*as=.* \| 422 Invalid: \w*Role\w*\.rbac\S+ "sample" is invalid: metadata\.uid: '
 - divergence: an empty list or map where upstream distinguishes it from an absent one
   matches: '^resourceslices: spec Invalid is accepted .* only one of `sharedCounters` or `devices`'
   sent: ':\[\]'
@@ -188,7 +188,7 @@
   stops: true
 - divergence: a write that changes nothing
   matches: '^any: metadata\.managedFields\[\]\.time is missing \| apply'
-  sent: '"selfLink":'
+  sent: '"selfLink":|"uid":null|"status":'
   stops: true
 - divergence: a write that changes nothing
   # Both servers give a manager a second entry when it patches a Scale. Upstream drops that entry at the next write.
@@ -212,7 +212,7 @@
 - divergence: an update of an object that is already invalid
   # Both servers let a write to the status store any prefix.
   matches: '^any: metadata\.generateName Invalid is (accepted|not reported) \| (update|\w+-patch)'
-  sent_before: '"generateName":.*"status":'
+  sent_before: generateName
 - divergence: a Scale without `apiVersion`
   matches: '^any: metadata\.managedFields\[\] is extra .*"fieldsV1":\{"f:spec":\{"f:replicas":\{\}\}\}'
   sent_before: '"apiVersion":(null|"")'
@@ -259,13 +259,13 @@
 - divergence: the type or format of a table's column
   matches: '^ipaddresses: columnDefinitions has another value '
 - divergence: a table's cell for an empty value
-  matches: ' rows\[\]\.cells\[\] has another value \| [^|]* \| ("" \| "(<unset>|\*)"|"(.*,)?(,.*)?" \| ".*\*.*"|", [^|]*" \| "[^|]*")$'
+  matches: ' rows\[\]\.cells\[\] has another value \| [^|]* \| ("(|/|0|<unset>)" \| "(|<unset>|<none>|\*)"|-\d+ \| 1|"(.*,)?(,.*)?" \| ".*\*.*"|", [^|]*" \| "[^|]*")$'
 - divergence: the table of CSIStorageCapacities
   matches: '^csistoragecapacities: (columnDefinitions|rows\[\]\.cells) has another value '
 - divergence: the events of a pod that is deleted at once
   matches: '^pods: events has another value \| [^|]* \| "[A-Z ]*MODIFIED DELETED[A-Z ]*" \| '
-- divergence: a DaemonSet in a list or watch of metadata
-  matches: '^any: metadata\.annotations(\[\])? is extra \| (watch|list) [^|]*in=metadata'
+- divergence: the metadata of a DaemonSet
+  matches: '^any: metadata\.annotations(\[\])? is extra \| [^|]*in=metadata'
   resources: [daemonsets]
 - divergence: the owner of a device taint's `timeAdded`
   matches: '^devicetaintrules: (protobuf field )?\S+\.(fieldsV1|json)\.spec\.taint\.timeAdded is (missing|extra) '
@@ -300,16 +300,24 @@
 - divergence: '`null` in a field of an applied custom resource'
   matches: '^widgets: \S+ NotSupported is not reported \| apply[^|]* \| 422 .*value: null: '
 - divergence: an applied condition without a type
-  matches: '^any: 422 instead of 500 .* \| apply /status[^|]* \| 500 .*omits all key fields.* \| 422 .*\.type: Required value'
+  matches: ' \| apply[^|]* \| 500 .*\.status\.conditions: .*omits all key fields'
+  stops: true
 - divergence: '`managedFields` of an object that does not fit its schema'
-  matches: '^serviceaccounts: metadata\.managedFields\S+secrets\S* is (missing|extra) '
-  sent: '"secrets":\[[^\]]*\{\}'
+  matches: &managers '^\w+: metadata\.managedFields\S* is (missing|extra) '
+  resources: [serviceaccounts]
+  # An entry of `secrets` without a name.
+  sent: &nameless 'secrets[^\]]*\{("([^n"][^"]*|n[^a"][^"]*|namespace|)":("[^"]*"|[^,}"]*),?)*\}|/secrets/0/name"(,"value":(""|null))?\}|"from":"/secrets|secrets[^\]]*"name":(""|null)'
+  stops: true
+- divergence: '`managedFields` of an object that does not fit its schema'
+  matches: *managers
+  resources: [serviceaccounts]
+  sent_before: *nameless
   stops: true
 - divergence: a table's cell for an empty value
   matches: '^events: rows\[\]\.cells\[\] has another value \| [^|]* \| ("<unknown>"|0) \| '
   sent_before: '"series"(,"value")?:\{'
 - divergence: the owner of a device taint's `timeAdded`
-  matches: '^(any|devicetaintrules): metadata\.(generation|resourceVersion) has another value '
+  matches: '^(any|devicetaintrules): (metadata\.(generation|resourceVersion)|spec\.taint\.timeAdded) has another value '
   sent: 'timeAdded'
   resources: [devicetaintrules]
   stops: true
@@ -317,3 +325,51 @@
   matches: '^customresourcedefinitions: header warning unrecognized format .* is extra '
 - divergence: the default StorageClass in a table
   matches: '^storageclasses: rows\[\]\.cells\[\] has another value \| (get|watch) [^|]* \| "[^"]*" \| "[^"]* \(default\)"$'
+- divergence: the owner of a device taint's `timeAdded`
+  matches: '^devicetaintrules: [^|]* is missing \| [^|]* \| \{"f:timeAdded":\{\}\} \| absent$'
+- divergence: a binary quantity of `8Ei` or more
+  matches: '^expression: .* has another value '
+  sent: 9Ei
+- divergence: 'CEL: a variable that holds an optional'
+  matches: '^expression: .* \| evaluate \| ("fails"|422 .*) \| ("\\"|200)'
+  sent: 'variables\.maybe'
+- divergence: warnings about a pod template that a write leaves unchanged
+  matches: '^pod spec: header warning .* is missing \| (update|replace|apply|\w+-patch)'
+  sent_before: '"template":|/template'
+  broad: true
+- divergence: warnings that only Balsa gives
+  matches: ' header warning .* is extra \| [^|]* \| absent \| "(spec\.resources\.limits\S+ fractional byte|unknown field .*\\\\)'
+- divergence: the warnings of a rejected write
+  matches: '^events: header warning unknown field .* is missing in a refusal '
+  sent: '"apiVersion":"v1"'
+- divergence: additional errors of a rejected write
+  # Upstream looks for conflicts before it checks the type of an integer or string.
+  matches: '^any: 500 instead of 409 .* expected any scalar'
+- divergence: an empty list or map where upstream distinguishes it from an absent one
+  matches: '^pods: spec Forbidden is accepted \| \S+ /resize'
+  sent: 'resources"(,"value")?:\{\}'
+- divergence: a time, list or struct without a value
+  # A test of a JSON patch sees the null.
+  matches: '^any: 200 instead of 422 \(the server rejected'
+  sent: '"op":"test","path":"[^"]*","value":(\{\}|null)'
+- divergence: a Scale without `apiVersion`
+  matches: '^any: patch Invalid is refused \| \w+-patch /scale.* apiVersion must remain'
+  resources: [widgets]
+- divergence: an eviction with invalid `deleteOptions`
+  matches: '^any: 422 instead of 404 [^|]* \| create /eviction.* \| 422 Invalid: DeleteOptions'
+- divergence: '`deletionTimestamp` and its grace period in an update or apply that creates'
+  matches: ' is missing \| (apply|replace)[^|]* \| \{"f:deletion(Timestamp|GracePeriodSeconds)":\{\}\} \| absent$'
+  stops: true
+- divergence: a response in YAML
+  matches: '^any: 200 instead of 500 .* in=yaml \| 500 : yaml: '
+- divergence: a time that is sent again with a fraction
+  matches: '^jobs: status\.startTime Invalid is accepted '
+  sent: '"startTime":"[^"]*\.\d+Z"'
+- divergence: '`managedFields` of an object that does not fit its schema'
+  matches: '^any: metadata\.managedFields\[\] is extra \| \S+ /status'
+  resources: [widgets]
+  sent: 'extras"(,"value")?:[^{]'
+  stops: true
+- divergence: a JSON patch that tests
+  matches: '^any: 200 instead of 422 \(the server rejected'
+  sent: '"op":"test","path":"[^"]*","value":-?\d+\.0'

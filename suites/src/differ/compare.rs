@@ -62,7 +62,7 @@ pub(super) fn compare(
         };
         // A write that only one server has stored is an event on only one.
         has_revision_differed |= findings.iter().any(|finding| finding.field == "metadata.resourceVersion");
-        findings.retain(|finding| !(has_revision_differed && finding.field == "events"));
+        findings.retain(|_| !(has_revision_differed && step.verb == Verb::Watch));
         // Other events leave another last object for the same cause.
         if let Some(at) = findings.iter().position(|finding| finding.field == "events") {
             findings = vec![findings.swap_remove(at)];

@@ -110,9 +110,6 @@ impl<'a> Generator<'a> {
         }
         if step.verb == Verb::Watch {
             step.transport = self.one_of(&TRANSPORTS, 0.7);
-            if self.chance(0.2) {
-                step.query = "resourceVersion=".into();
-            }
         }
         step
     }

@@ -69,7 +69,7 @@ pub(super) enum Verb {
     GetProtobuf,
     /// The collection, narrowed to the object.
     List,
-    /// The object's events, from before its creation or from the query's `resourceVersion`.
+    /// The object's events, from its creation on.
     Watch,
     /// The body is a CEL expression, for an admission policy.
     Evaluate,

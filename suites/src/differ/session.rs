@@ -98,15 +98,11 @@ impl Session<'_> {
         self.evaluated.pop_front().context("an expression has no reply")
     }
 
-    /// Reads up to the event of the object's present state. Without any such event, the reply is that of a `get`.
+    /// Reads up to the event of the object's present state. If it was never created, the reply is that of a `get`.
     async fn watch(&mut self, step: &Step) -> Result<Reply> {
         let present = self.server.client.send(&Request::get(&self.object)).await?;
-        let has_history = !step.query.contains("resourceVersion=");
-        let Some(first) = self.first_version.filter(|_| has_history || present.is_success()) else {
-            return Ok(present);
-        };
-        let start = if has_history { format!("&resourceVersion={}", first - 1) } else { String::new() };
-        let path = format!("{}&watch=true{start}", self.narrowed_collection(step));
+        let Some(first) = self.first_version else { return Ok(present) };
+        let path = format!("{}&watch=true&resourceVersion={}", self.narrowed_collection(step), first - 1);
         let request = Request { accept: accepted_type(step), ..Request::get(&path) };
         let last = present.json()["metadata"]["resourceVersion"].as_str().map(str::to_owned);
         let is_last = |event: &Event| match last {
