@@ -26,13 +26,18 @@ pub struct Options {
     pub stream: Option<String>,
 }
 
+/// Reads a boolean of a query as upstream does. Python's clients send `True`.
+pub(super) fn is_true(value: &str) -> bool {
+    value != "0" && !value.eq_ignore_ascii_case("false")
+}
+
 impl Options {
     /// `Err`: the sentence of a 400.
     pub fn parse(query: &[(String, String)], now: Timestamp) -> Result<Self, String> {
         let mut options = Self::default();
         for (name, value) in query {
             let bad = || format!("invalid value {value:?} of {name}");
-            let flag = || matches!(value.as_str(), "true" | "1" | "");
+            let flag = || is_true(value);
             match name.as_str() {
                 "follow" => options.follow = flag(),
                 "previous" => options.previous = flag(),
@@ -198,5 +203,14 @@ mod tests {
         }
         let stamped = shown(&[("timestamps", "true"), ("sinceSeconds", "30")]);
         assert_eq!(stamped, "2026-01-01T00:00:50Z long line\n2026-01-01T00:00:52Z bad\n");
+    }
+
+    #[test]
+    fn booleans_are_read_in_every_spelling() {
+        for (value, expected) in [("True", true), ("1", true), ("", true), ("False", false), ("0", false)] {
+            let query = ["follow", "previous", "timestamps"].map(|name| (name.to_owned(), value.to_owned()));
+            let options = Options::parse(&query, Timestamp::UNIX_EPOCH).unwrap();
+            assert_eq!([options.follow, options.previous, options.timestamps], [expected; 3], "{value}");
+        }
     }
 }

@@ -76,9 +76,7 @@ impl Asked {
 
     /// Stream flags have two names: the kubelet's (`input`) and the API server's (`stdin`).
     fn flag(&self, names: [&str; 2]) -> bool {
-        self.query
-            .iter()
-            .any(|(name, value)| names.contains(&name.as_str()) && matches!(value.as_str(), "1" | "true"))
+        self.query.iter().any(|(name, value)| names.contains(&name.as_str()) && logs::is_true(value))
     }
 
     fn streams(&self) -> Streams {
@@ -254,7 +252,7 @@ fn known_pods(context: &Context) -> Pods {
 }
 
 async fn summary(context: &Context, asked: &Asked) -> Answer {
-    let summary = match asked.all("only_cpu_and_memory") == ["true"] {
+    let summary = match asked.all("only_cpu_and_memory").iter().any(|value| logs::is_true(value)) {
         true => stats::summary(context.runtime.as_ref(), &context.node_name).await.map_err(broken)?,
         false => context.usage.summary(known_pods(context)).await.map_err(broken)?,
     };
