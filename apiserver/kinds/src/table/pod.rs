@@ -142,6 +142,7 @@ impl Summary {
 
     fn read_containers(&mut self, pod: &Value) {
         let mut has_running = false;
+        let mut failure = None;
         for status in items(pod, "/status/containerStatuses").iter().rev() {
             self.count_restarts(status);
             let waiting = text(status, "/state/waiting/reason");
@@ -150,14 +151,23 @@ impl Summary {
                 self.status = waiting.to_owned();
             } else if let Some(terminated) = terminated {
                 self.status = ended(terminated);
+                if int(terminated, "/exitCode").is_some_and(|code| code != 0) {
+                    failure = Some(self.status.clone());
+                }
             } else if flag(status, "/ready") && status.pointer("/state/running").is_some() {
                 has_running = true;
                 self.ready += 1;
             }
         }
-        if self.status == "Completed" && has_running {
-            let word = if condition_is_true(pod, "Ready") { "Running" } else { "NotReady" };
-            self.status = word.to_owned();
+        if self.status != "Completed" {
+            return;
+        }
+        if has_running && condition_is_true(pod, "Ready") {
+            self.status = "Running".to_owned();
+        } else if let Some(failure) = failure {
+            self.status = failure;
+        } else if has_running {
+            self.status = "NotReady".to_owned();
         }
     }
 
