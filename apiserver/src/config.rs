@@ -134,6 +134,9 @@ impl Args {
         let aggregation = self.aggregation.config(own.get())?;
         authn.request_headers.clone_from(&aggregation.request_headers);
         let features = Features::of(&self.feature_gates);
+        if balsa_base::flags::gates::value(&self.feature_gates, "AllBeta") == Some(false) {
+            tracing::warn!("--feature-gates=AllBeta=false has no effect: turn off each gate by name");
+        }
         let etcd_files = EtcdFiles::new(self.etcd_cafile, self.etcd_certfile.zip(self.etcd_keyfile));
         Ok(Config {
             features,

@@ -368,8 +368,12 @@
 - divergence: '`managedFields` of an object that does not fit its schema'
   matches: '^any: metadata\.managedFields\[\] is extra \| \S+ /status'
   resources: [widgets]
-  sent: 'extras"(,"value")?:[^{]'
+  # The status ignores the rest of the object, but a wrong type there makes upstream drop the managers.
+  sent: 'extras|spec'
   stops: true
 - divergence: a JSON patch that tests
   matches: '^any: 200 instead of 422 \(the server rejected'
   sent: '"op":"test","path":"[^"]*","value":-?\d+\.0'
+- divergence: a patch that changes `apiVersion`
+  matches: '^any: patch Invalid is refused \| \w+-patch /status.* apiVersion must remain'
+  resources: [widgets]

@@ -1,5 +1,6 @@
 //! A new object from the client's form to the stored one.
 
+use balsa_base::flags::kubernetes::Gate;
 use balsa_kinds::kinds::{Kind, drop_gated_fields};
 use balsa_kinds::meta::{drop_repeated_owners, format_time, metadata_mut};
 use balsa_schema::error::ApiError;
@@ -78,6 +79,10 @@ pub async fn make(
     let hub = target.kind.working();
     hub.prepare_create(object);
     drop_gated_fields(hub, api.features, object, None, &writer.warnings);
+    if hub.is("", "pods") && !api.features.is_on(Gate::PodLevelResources) {
+        // The QoS class must not count the resources that were dropped.
+        hub.prepare_create(object);
+    }
     let context = api.admission_context(Operation::Create, target, writer);
     let admitted = async {
         api.admit_new(&context, target, object).await?;

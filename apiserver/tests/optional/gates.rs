@@ -39,6 +39,7 @@ async fn a_gate_that_is_off_drops_its_fields_unless_they_are_in_use() {
         assert!(new.pointer(field).is_none() && old.pointer(field).is_some(), "{gate}");
     }
     assert_eq!(new["spec"]["containers"][0]["resources"], json!({}));
+    assert_eq!(new["status"]["qosClass"], "BestEffort");
 
     let mut early = pod("early");
     early["spec"]["initContainers"] = json!([{ "name": "first", "image": "i", "restartPolicy": "Never" }]);

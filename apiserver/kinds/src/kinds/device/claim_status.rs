@@ -75,6 +75,9 @@ fn consumers(claim: Cursor, before: &[Value]) {
 
 fn allocation(allocation: Cursor, requests: Cursor) {
     allocation.at("devices.results").list(claim::REQUESTS, |result| {
+        for toleration in result.at("tolerations").items() {
+            toleration.at("operator").one_of(&["Equal", "Exists"]);
+        }
         claim::request_reference(result.at("request"), requests);
         device_reference(result);
         naming::binding_conditions(result);
