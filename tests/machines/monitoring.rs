@@ -74,12 +74,9 @@ fn prometheus_runs_the_example() -> Result<()> {
         };
         panels()?.iter().try_for_each(|expression| has_data(expression))?;
         metrics_of_rules()?.iter().try_for_each(|name| has_data(name))?;
-        // What the mixin's error budget selects: its spelling of a bound, and no write that is a long poll.
+        // The mixin's error budget needs this spelling of a bound, and the machines' long polls must not count as POST.
         has_data(r#"apiserver_request_sli_duration_seconds_bucket{verb="POST", le="1"}"#)?;
-        assert_eq!(
-            query(&w1, r#"apiserver_request_total{verb="POST", resource="", code="200"}"#)?,
-            [Value::Null; 0]
-        );
+        has_data(r#"apiserver_request_total{verb="other", code="200"}"#)?;
 
         w1.stop()?;
         has_data(r#"ALERTS{alertname="TargetDown", alertstate="firing", node="w1"}"#)?;
