@@ -66,7 +66,7 @@ fn read_once<T: DeserializeOwned>(body: &[u8]) -> Result<T, serde_saphyr::Error>
         with_snippet: false,
         // Otherwise more than 32 comment lines after a key are refused.
         emit_comments: false,
-        // What aliases expand to is bounded by itself.
+        // A separate limit bounds the size to which aliases expand.
         budget: serde_saphyr::budget! { enforce_alias_anchor_ratio: false },
     };
     serde_saphyr::from_slice_with_options(body, options)

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use super::limits;
 use super::script::{Script, Step, Verb};
 
-/// What `--only` matches.
+/// The name by which `--only` selects these scripts.
 pub(super) const ID: &str = "expressions";
 
 /// The ways to write a value of each type. `$TYPE` in a template stands for another expression.

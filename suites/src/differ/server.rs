@@ -44,7 +44,7 @@ pub(super) struct Server {
     pub client: Client,
     pub data: PathBuf,
     binary: Binary,
-    /// What `install` has created.
+    /// The fixtures that `reset` must create again.
     installed: Vec<Fixture>,
     /// The users that `grant` has made.
     users: BTreeSet<String>,
